@@ -101,6 +101,7 @@ class Daemon:
             items=library.items,
             editing=library.editing,
             live=library.live,
+            drafts=library.drafts,
             readers=library.readers,
             remarks=library.remarks,
             sign_offs=library.sign_offs,

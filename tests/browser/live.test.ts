@@ -335,3 +335,37 @@ test("after takeovers and splits every typed word is there once", () => {
     assert.doesNotMatch(Host.sent.join(), /secret/);
   }
 });
+
+test("a long paste is shared in several batches", () => {
+  const words = "lorem 🐟 ipsum ".repeat(200);
+  for (const long of [
+    `${words}\n\n`.repeat(90),
+    `* ${words}\n`.repeat(90),
+    `~~~\n${words.repeat(90)}\n~~~`,
+  ]) {
+    const host = new Host();
+    const tabs = [new Tab(host), new Tab(host)];
+    const { tr, doc } = tabs[0].state;
+    tabs[0].dispatch(tr.insert(doc.child(0).nodeSize, parse(long).content));
+    settle(...tabs);
+    assert.ok(host.batches.length > 1 && tabs[1].state.doc.eq(tr.doc));
+  }
+});
+
+test("a draft can be written without one tab's typing", () => {
+  const host = new Host();
+  const [hers, his] = [new Tab(host), new Tab(host)];
+  for (const [tab, word] of [
+    [hers, "A"],
+    [his, "x"],
+    [hers, "B"],
+    [his, "y"],
+    [hers, "C"],
+  ] as const) {
+    tab.dispatch(tab.state.tr.insertText(word, tab.state.doc.content.size - 1));
+    settle(hers, his);
+  }
+  const last = (after: number) =>
+    hers.line.without([{ tab: his.line.tab, after }]).doc.lastChild?.textContent;
+  assert.deepEqual([0, 1, 2].map(last), ["The end.ABC", "The end.AxBC", "The end.AxByC"]);
+});

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from playwright.sync_api import Locator, Page, expect
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 
+from playwright.sync_api import Browser, Locator, Page, expect
+
+from tests.support.chromium import Visit, go
 from tests.support.harness import AnyNode, wait_for
 
 _PASTE = """(place, formats) => {
@@ -18,6 +22,20 @@ _SELECT = """(place, [words, collapses]) => new Promise((done) => {
     document.addEventListener("selectionchange", () => setTimeout(done), { once: true });
     getSelection().setBaseAndExtent(text, collapses ? end : start, text, end);
 })"""
+
+
+@contextmanager
+def tab(chromium: Browser, node: AnyNode, path: str) -> Iterator[Page]:
+    with closing(Visit(chromium, node)) as visit:
+        go(visit.page, visit.page.url + path)
+        yield visit.page
+
+
+def done(page: Page, answer: str = "") -> None:
+    page.get_by_role("button", name="Done", exact=True).click()
+    if answer:
+        page.get_by_role("button", name=answer).click()
+    page.wait_for_url(lambda url: "/edit" not in url)
 
 
 def visual(page: Page) -> Locator:

@@ -10,6 +10,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App, typed
+from pkn_cli.drafts import discard
 from pkn_cli.editing import file_given, folder_of_files, with_whole_text
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
@@ -62,6 +63,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
+@click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
 @options.audience("New readers of your own item, or another team if you are an admin.")
 @click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
 @click.option(
@@ -87,6 +89,7 @@ def edit(
     kind: str | None,
     suggest: bool,
     message: str,
+    discard_draft: bool,
     audience: str | None,
     keep: bool,
     others: bool,
@@ -118,6 +121,11 @@ def edit(
     An admin of two teams can move any page or folder from one into the other.
     """
     positions = (before is not None) + (after is not None) + first
+    if discard_draft:
+        if any((source, title, tags, folder, positions, no_tags, lang, kind, suggest, audience)):
+            raise click.UsageError("--discard-draft goes with no other change")
+        discard(app, item)
+        return
     if positions > 1:
         raise click.UsageError("give only one of --before, --after and --first")
     if circle is not None and not item.endswith("/"):

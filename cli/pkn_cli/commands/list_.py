@@ -10,6 +10,7 @@ from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
+from pkn_cli.drafts import show_drafts
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import moment
@@ -31,7 +32,12 @@ _PAGE = 1_000
 @command(
     "list",
     prints="a table of items: reference, kind, title, author, age, size, audience and tags.",
-    examples=["pkn list --mine", "pkn list --tag physics --since 7d", "pkn list --tree --team aero"],
+    examples=[
+        "pkn list --mine",
+        "pkn list --tag physics --since 7d",
+        "pkn list --tree --team aero",
+        "pkn list --drafts",
+    ],
 )
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
 @options.audience("Only items for this audience.")
@@ -44,6 +50,7 @@ _PAGE = 1_000
     help="Only texts that are out of date, or a year unchanged and unconfirmed.",
 )
 @click.option("--trash", is_flag=True, help="Show the trash of your teams, or of one.")
+@click.option("--drafts", is_flag=True, help="Show your unpublished texts, each with its changes.")
 @click.option("--tree", is_flag=True, help="Show the folders of a team, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
 def list_items(
@@ -59,6 +66,7 @@ def list_items(
     unanswered: bool,
     unconfirmed: bool,
     trash: bool,
+    drafts: bool,
     tree: bool,
     folder: str | None,
 ) -> None:
@@ -80,6 +88,11 @@ def list_items(
         unanswered=unanswered,
         unconfirmed=unconfirmed,
     )
+    if drafts:
+        if trash or tree or folder is not None or wanted != ListFilter():
+            raise click.UsageError("--drafts goes with no other filter")
+        show_drafts(app)
+        return
     if trash:
         if tree or folder is not None or wanted != ListFilter(audience=audience):
             raise click.UsageError("--trash goes only with --team and --limit")

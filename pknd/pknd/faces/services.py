@@ -45,6 +45,7 @@ from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
 from pknd.faces.mailboxes import MailboxDesk
 from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.drafts.service import Drafts
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.live.service import Live
@@ -205,6 +206,7 @@ class Services:
     items: Items
     editing: Editing
     live: Live
+    drafts: Drafts
     readers: ItemReaders
     remarks: Remarks
     sign_offs: SignOffs

@@ -14,6 +14,8 @@ from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
 from pknd.library.deleting.kept_words import KeptWords
+from pknd.library.drafts.service import Drafts
+from pknd.library.drafts.sweeping import Sweeping
 from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
@@ -106,6 +108,7 @@ class LibraryWing:
         self.editing = Editing(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
         self.live = Live(env, people, colleagues, publisher, items)
+        self.drafts = Drafts(env, publisher, items, self.live)
         self.peer_handlers = PeerHandlers(
             env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, self.live
         )
@@ -123,7 +126,8 @@ class LibraryWing:
             "joins": partial(Joins(env, publisher).run, sync),
             "kept words": partial(KeptWords(env, publisher).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
-            "drafts": self.live.run,
+            "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,
+            "shared versions": self.live.run,
             "writers": colleagues.run,
             "meaning": meaning.run,
             "news": gatherer.run,

@@ -78,6 +78,10 @@ class Tree:
     def whole_clock(self) -> Clock:
         return joined(self._tips.values())
 
+    def typist(self, tab: bytes) -> AuthorId | None:
+        """Find the person who typed a tab's batches. The tab of the key only reads the start anew."""
+        return None if self.key.startswith(tab) else self.authors.get(tab)
+
     def has(self, name: bytes) -> bool:
         return name == self.key or name in self.nodes
 

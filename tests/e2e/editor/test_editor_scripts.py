@@ -40,7 +40,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
             text.evaluate(PASTE, list(photo("PNG")))
         keys.press("ControlOrMeta+z")
         page.set_input_files("#files", {"name": "tides (1).csv", "mimeType": "text/csv", "buffer": b"a,b"})
-        expect(page.get_by_text("Saved", exact=True)).to_be_visible()
+        expect(page.get_by_text("Draft", exact=True)).to_be_visible()
         page.close()
 
         (tmp_path / "trip.md").write_text(before.replace("nine", "ten"))
@@ -63,13 +63,10 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
 
         expect(page.get_by_role("toolbar")).to_be_visible()
         page.locator("#text").fill("By boat.")
-        expect(page.get_by_text("Saved", exact=True)).to_be_visible()
+        expect(page.get_by_text("Draft", exact=True)).to_be_visible()
         anna.pkn("retract", item, "--yes")
-        page.goto(address.partition("items/")[0] + "write")
-        page.get_by_text("Unfinished edits").click()
-        page.get_by_text("Make it a new text").click()
-        expect(page.locator("#text")).to_have_value("By boat.")
-        expect(page.locator("[name=to]:checked")).to_have_count(0)
+        expect(page.get_by_text("Your own words are in this private note")).to_be_visible()
+        expect(page.locator("#note")).to_contain_text("By boat")
 
 
 def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp_path: Path) -> None:

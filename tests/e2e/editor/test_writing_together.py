@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import AsyncExitStack, ExitStack, closing, contextmanager
+from collections.abc import Sequence
+from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
 
 import pytest
@@ -12,11 +12,11 @@ from playwright.sync_api import Browser, Page, expect
 
 from tests.support.chromium import PASTE, Visit, go
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import AnyNode, Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.live import apart, delay
 from tests.support.photos import photo
-from tests.support.writing import caret_behind, markdown, paste, select, team_page, visual
+from tests.support.writing import caret_behind, done, markdown, paste, select, tab, team_page, visual
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
 
@@ -31,18 +31,6 @@ MOVE_CARET = """WebSocket = class extends WebSocket {
         });
     }
 }"""
-
-
-@contextmanager
-def tab(chromium: Browser, node: AnyNode, path: str) -> Iterator[Page]:
-    with closing(Visit(chromium, node)) as visit:
-        go(visit.page, visit.page.url + path)
-        yield visit.page
-
-
-def done(page: Page) -> None:
-    page.get_by_role("button", name="Done", exact=True).click()
-    page.wait_for_url(lambda url: "/edit" not in url)
 
 
 def own_text(node: InsideNode, item: str) -> str:
@@ -79,7 +67,7 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
             settle()
             caret_behind(his, "Friday")
             his.keyboard.type("s")
-            expect(his.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            expect(his.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
             his.reload()
             expect(visual(his)).to_contain_text("secret two")
             expect(his.get_by_text("This is your draft")).to_be_visible()
@@ -125,7 +113,7 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             # Anna closes a draft, and Bruno begins without it.
             caret_behind(hers, "Oven")
             hers.keyboard.type(" door")
-            expect(hers.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            expect(hers.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
             address = hers.url
             hers.get_by_text("Leave without publishing").click()
             settle()
@@ -134,8 +122,8 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             his.keyboard.type(" of it")
             expect(hers.get_by_text("Bruno is writing.")).to_be_visible()
             go(hers, address)
-            expect(visual(hers)).to_contain_text("The end of it")
-            expect(hers.get_by_text("You have an earlier draft")).to_be_visible()
+            expect(hers.get_by_text("Only you see your draft.")).to_be_visible()
+            expect(hers.locator("[data-together] ins")).to_have_text("door")
             expect(visual(his)).not_to_contain_text("door")
             hers.get_by_role("button", name="Add my draft").click()
             expect(visual(his)).to_contain_text("Oven door")
@@ -169,7 +157,7 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             go(hers, address)
             caret_behind(hers, "door")
             hers.keyboard.type(" mistake")
-            expect(hers.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            expect(hers.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
             hers.reload()
             hers.get_by_role("button", name="Discard it").click()
             hers.wait_for_url("**draft=*")
@@ -213,7 +201,7 @@ def test_composed_letters_and_a_done_in_markdown_double_nothing(
                 caret = {"selectionStart": len(text), "selectionEnd": len(text)}
                 keyboard.send("Input.imeSetComposition", {"text": text, **caret})
                 his.keyboard.type(key)
-                expect(his.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+                expect(his.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
             keyboard.send("Input.insertText", {"text": "日本"})
             line = "The end日本1234." if is_first else "The1234 end日本."
             for page in (hers, his):
@@ -226,7 +214,7 @@ def test_composed_letters_and_a_done_in_markdown_double_nothing(
             field.fill(field.input_value().replace("Heat", "Warm"))
             his.keyboard.type(" a seal")
             for page in (hers, his) if is_first else (his, hers):
-                done(page)
+                done(page, "Publish them too" if page is his and not is_first else "")
                 settle()
         wanted = (
             OWN.replace("The end.", line).replace("Heat", "Warm").replace("%%\n", "%%\n* We buy a seal\n")
@@ -246,7 +234,7 @@ def test_drafts_with_different_starts_join_by_themselves(chromium: Browser, tmp_
             for page, place, words in ((hers, "Oven", " door"), (his, "The end", " of it")):
                 caret_behind(page, place)
                 page.keyboard.type(words)
-                expect(page.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+                expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
             run(split.aclose())
             for page in (hers, his):
                 expect(visual(page)).to_contain_text(re.compile("Warm.*Oven door.*end of it"))

@@ -9,6 +9,7 @@ export interface Batch {
   tab: string;
   seq: number;
   steps: string;
+  by?: string;
 }
 
 export interface Fields {

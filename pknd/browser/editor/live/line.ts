@@ -14,6 +14,7 @@ import {
 } from "./batches.ts";
 import { type Change, changesOf, stepsBetween } from "./changes.ts";
 import { type Rebased, rebase } from "./rebase.ts";
+import { bytesOf, sizeOf, split } from "./splitting.ts";
 
 /** The daemon takes 256 KiB in a batch, and 256 batches or 384 KiB in an offer. Rebasing may add a little. */
 const MOST_BATCH_BYTES = 240_000;
@@ -36,11 +37,14 @@ export interface Update {
 }
 
 const idOf = ({ tab, seq }: { tab: string; seq: number }) => `${tab}.${seq}`;
-const bytesOf = (text: string) => new TextEncoder().encode(text).length;
 export const stepsIn = (runs: readonly Content[]) =>
   runs.flatMap((run) => run.steps.filter((one) => one !== null));
 export const mappingOf = (steps: readonly Step[]) => new Mapping(steps.map((step) => step.getMap()));
-const updateOf = (steps: Step[]): Update => ({ steps, mapping: mappingOf(steps), changes: changesOf(steps) });
+export const updateOf = (steps: Step[]): Update => ({
+  steps,
+  mapping: mappingOf(steps),
+  changes: changesOf(steps),
+});
 
 function read(from: Node, batches: readonly Batch[]): { doc: Node; entries: Entry[] } {
   let doc = from;
@@ -110,11 +114,14 @@ export class Line {
   }
 
   /** Add what was typed here. Throws, and changes nothing, if colleagues would refuse it. */
-  type(steps: readonly Step[], fields: Fields = {}): void {
+  type(typed: readonly Step[], fields: Fields = {}): void {
     const tr = new Transform(this.doc);
-    for (const step of steps) tr.step(step);
+    for (const step of typed) tr.step(step);
     checkShared(tr.doc);
-    const sizes = steps.map((step) => bytesOf(JSON.stringify(step)) + 1);
+    const steps = typed.flatMap((step, at) =>
+      split(step, tr.docs[at], tr.docs[at + 1] ?? tr.doc, MOST_BATCH_BYTES),
+    );
+    const sizes = steps.map(sizeOf);
     if (sizes.some((size) => size > MOST_BATCH_BYTES)) throw new RangeError("too large");
     for (const [at, step] of steps.entries()) this.growing(sizes[at]).steps.push(step);
     if (Object.keys(fields).length) Object.assign(this.growing(0).fields, fields);
@@ -182,6 +189,20 @@ export class Line {
     if (this.pending.length) return null;
     this.take(rebase(read(this.docAt(keep), batches).entries, this.entries.slice(keep), this.confirmed));
     return updateOf(stepsIn(this.pending));
+  }
+
+  /** Replay the line without the batches of some tabs after a number, and perhaps without the pending ones. */
+  without(tabs: readonly { tab: string; after: number }[], dropsPending = false) {
+    const isUnwanted = (one: Entry) => tabs.some(({ tab, after }) => one.tab === tab && one.seq > after);
+    const all = [...this.entries, ...(dropsPending ? [] : this.pending)];
+    const first = all.findIndex(isUnwanted);
+    const fields: Required<Fields> = { ...this.startFields };
+    for (const one of all) if (!isUnwanted(one)) Object.assign(fields, one.fields);
+    if (first < 0) return { doc: dropsPending ? this.confirmed : this.doc, fields };
+    const count = Math.min(first, this.entries.length);
+    // A run that the other side has without steps is left out, and the later ones are moved.
+    const empty = all.filter(isUnwanted).map(({ id }) => ({ id, steps: [] }));
+    return { doc: rebase(all.slice(count), empty, this.docAt(count)).doc, fields };
   }
 
   docAt(count: number): Node {

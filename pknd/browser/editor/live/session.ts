@@ -4,10 +4,10 @@ import type { Node } from "prosemirror-model";
 import type { Editor } from "../editor.ts";
 import { Masks } from "../markdown/comments.ts";
 import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches.ts";
-import { fewSteps } from "./changes.ts";
+import { fewSteps, stepsBetween } from "./changes.ts";
 import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
-import { carried, newName, type Update } from "./line.ts";
+import { carried, newName, type Update, updateOf } from "./line.ts";
 
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
@@ -20,10 +20,20 @@ export interface Earlier extends Start {
   known: number;
   time: number;
   ask: boolean;
+  writers: string[];
+}
+
+/** A tab whose batches are published only up to the number `after`. */
+export interface Typist {
+  tab: string;
+  after: number;
+  name: string;
+  own: boolean;
+  absent: boolean;
 }
 
 export type LiveEvent =
-  | ({ type: "draft"; versions: string[] } & Start)
+  | ({ type: "draft"; versions: string[]; held: string[] } & Start)
   | { type: "batches"; keep: number; batches: Batch[]; head: string }
   | { type: "loose"; keep: number; batches: Batch[] }
   | {
@@ -31,6 +41,8 @@ export type LiveEvent =
       people: { name: string; hue: string; own: boolean }[];
       cursors: Cursor[];
       behind: boolean;
+      peers: boolean;
+      typists: Typist[];
     };
 export type FormEvent =
   LiveEvent | { type: "earlier"; drafts: Earlier[] } | { type: "ended"; reason: string; message: string };
@@ -41,6 +53,9 @@ export interface Note {
   tab: string;
   count: number;
   last: string;
+  clock: Record<string, number>;
+  /** The people at the tabs with unpublished batches. */
+  authors: Record<string, string | undefined>;
   /** The text has changes that the draft lacks. */
   ahead: boolean;
   /** The draft's text at that point. It outlasts the draft, which a colleague may publish. */
@@ -69,6 +84,9 @@ export class Session {
   versions = "";
   /** Resolves when the editor saves in the spelling of the draft's start. */
   spelled: Promise<void> = Promise.resolve();
+  typists: Typist[] = [];
+  hasPeers = false;
+  private readonly authors = new Map<string, string | undefined>();
   private isAlone = true;
   private cursors: Cursor[] = [];
   private readonly held: (() => void)[] = [];
@@ -95,12 +113,60 @@ export class Session {
     return this.isBound && !this.draft?.line.hasOffers;
   }
 
-  note(): Note | null {
-    if (!this.draft || !this.isBound) return null;
-    const { entries, hasOffers } = this.draft.line;
+  /** Describe the point that the editor has reached. It must have joined. */
+  note(withText = false): Note {
+    const draft = (this.former ?? this.draft) as Draft;
+    const { entries, hasOffers, confirmed } = draft.line;
     const ahead = hasOffers || this.editor.binding.holdsWords(this.editor.view.state.doc);
-    const last = entries.at(-1)?.id ?? "";
-    return { key: this.draft.key, tab: this.draft.line.tab, count: entries.length, last, ahead };
+    const clock: Note["clock"] = {};
+    for (const { tab, seq } of entries) clock[tab] = seq;
+    const typed = [draft.line.tab, ...this.typists.map(({ tab }) => tab)];
+    const authors = Object.fromEntries(typed.map((tab) => [tab, this.authors.get(tab)]));
+    const point = {
+      key: draft.key,
+      tab: draft.line.tab,
+      count: entries.length,
+      last: entries.at(-1)?.id ?? "",
+    };
+    return { ...point, ahead, clock, authors, ...(withText && { since: draft.textOf(confirmed) }) };
+  }
+
+  hasMet(note: Note | null): boolean {
+    const { draft } = this;
+    return !!note && note.key === draft?.key && (draft.line.entries[note.count - 1]?.id ?? "") === note.last;
+  }
+
+  /** Tell whether the editor shows batches of a draft that the daemon no longer holds. */
+  wouldLose(held: string[]): boolean {
+    return this.isBound && !!this.draft?.line.entries.length && !held.includes(this.draft.key);
+  }
+
+  /** Write the draft without the unpublished batches of some tabs. */
+  without(typists: readonly Typist[]): Required<Fields> & { text: string } {
+    const draft = this.draft as Draft;
+    const { doc, fields } = draft.line.without(typists);
+    return { ...fields, text: draft.textOf(doc, fields.title) };
+  }
+
+  /** Take the user's unpublished changes out of the draft, for all who are in it. */
+  takeBack(): void {
+    if (!this.draft) return;
+    const { line } = this.draft;
+    const { doc, fields } = line.without(
+      this.typists.filter((one) => one.own),
+      true,
+    );
+    const steps = stepsBetween(line.doc, doc);
+    line.type(steps, fields);
+    this.show(updateOf(steps));
+    this.offer();
+  }
+
+  /** Write an earlier draft's text without and with the changes that it would bring. */
+  textsOf(earlier: Earlier): string[] {
+    const old = new Draft(earlier);
+    old.line.receive(0, earlier.batches, "");
+    return [old.textOf(old.line.docAt(earlier.known), old.title), old.textOf(old.line.doc)];
   }
 
   /** A colleague's change would end an input method's composition, and leave its half-made letters. */
@@ -123,7 +189,7 @@ export class Session {
       this.draft = new Draft(event, this.editor.source);
       this.versions = event.versions.join(" ");
     } else if (event.type === "people") {
-      this.cursors = event.cursors;
+      [this.cursors, this.typists, this.hasPeers] = [event.cursors, event.typists, event.peers];
       const wasAlone = this.isAlone;
       this.isAlone = event.people.length < 2;
       if (wasAlone) this.point(POINT_MS);
@@ -132,6 +198,7 @@ export class Session {
       const { line } = this.draft;
       const isFirst = !line.head;
       const { keep, batches } = event;
+      for (const { tab, by } of batches) this.authors.set(tab, by);
       const update =
         event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
       if (this.former) this.follow(this.former);
@@ -169,7 +236,7 @@ export class Session {
     const { draft } = this;
     if (!draft || this.isBound) return;
     const { entries, doc } = draft.line;
-    const met = note?.key === draft.key && (entries[note.count - 1]?.id ?? "") === note.last ? note : null;
+    const met = this.hasMet(note) ? note : null;
     const later = entries.slice(met?.count ?? 0);
     if (met ? later.every(({ tab }) => tab === met.tab) : !later.length && versions === this.versions)
       return this.bind(doc);

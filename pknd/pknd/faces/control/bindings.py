@@ -19,6 +19,7 @@ from pkn_protocol.control import (
     device_removal,
     devices,
     discovering,
+    drafts,
     exporting,
     feeds,
     folders,
@@ -211,6 +212,8 @@ def _finding(router: Router, to: Services) -> None:
     bind(collections.MOVE, to.collections.move)
     bind(summaries.ITEMS, to.items.listed)
     bind(bookmarks.BOOKMARKS, to.items.bookmarks)
+    bind(drafts.DRAFTS, to.drafts.listed)
+    bind(drafts.DISCARD_DRAFT, to.drafts.discard)
     bind(items.TAGS, lambda asked: to.items.tags(author=asked.author, limit=asked.limit))
     bind(query.QUERY, to.query.query)
     router.bind_any(discovering.WHO, to.discovering.who, whole=False)

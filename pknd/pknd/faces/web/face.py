@@ -223,6 +223,7 @@ class Face:
             "admin_could_hide": ADMIN_COULD_HIDE,
             "guest_waits": GUEST_WAITS,
             "hue": signs.hue,
+            "drafted": services.drafts.items,
             "circle_names": services.collections.circle_names,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -299,11 +300,9 @@ class Face:
             **context,
         )
 
-    def saved(
-        self, request: web.Request, address: str, warnings: Sequence[str], *, draft: str = ""
-    ) -> web.Response:
-        """Go to an address. Its view shows the warnings once, and lets the browser forget its `draft`."""
-        self._saved[request[COOKIE]] = {"warnings": warnings, "draft": draft}
+    def saved(self, request: web.Request, address: str, warnings: Sequence[str]) -> web.Response:
+        """Go to an address. Its view shows the warnings once."""
+        self._saved[request[COOKIE]] = {"warnings": warnings}
         return go_to(address)
 
     def stranger(self, request: web.Request) -> web.Response:

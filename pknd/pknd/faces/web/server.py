@@ -16,7 +16,7 @@ from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
 from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
-from pknd.faces.web.editors import copies, editing, preview, suggestions, together, writing
+from pknd.faces.web.editors import copies, drafts, editing, preview, suggestions, together, writing
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
@@ -81,6 +81,7 @@ def all_routes() -> list[web.RouteDef]:
         arriving,
         writing,
         editing,
+        drafts,
         together,
         suggestions,
         preview,

@@ -4,32 +4,28 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 
 from pkn_protocol.live.batches import MOST_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import PAGE, ItemState
-from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.teams.team import readers_of
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.library.live.stored import StoredDraft, load_drafts
 from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import draft_rows
 from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import decoded, time_of
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import records_of
 
 _MOST_MADE = 64
 ARRIVAL_SECONDS = 10.0
-"""Longest wait for the page text that remains after an erasure to arrive."""
+"""Longest wait for the successor of a page that has gone."""
 
 
 def is_writer(view: PeopleView, circle: str, person: AuthorId) -> bool:
@@ -47,10 +43,14 @@ class Page:
     """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
     """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
-    spared: frozenset[int] = frozenset()
-    """The numbers of the stored drafts that are based on an `erased` version but contain no erased text."""
+    older: frozenset[int] = frozenset()
+    """The numbers of the trees of release 0.4 that have outlasted all of the page's drops."""
     is_arriving: bool = False
-    """Whether the text that remains after an erasure is still to arrive. It may add drafts to `spared`."""
+    """Whether the text that remains after an erasure is still to arrive."""
+
+    @property
+    def is_gone(self) -> bool:
+        return not self.state.heads or self.state.ended is not None
 
     @property
     def published(self) -> Clock:
@@ -59,7 +59,7 @@ class Page:
     def obstacle(self, view: PeopleView) -> str | None:
         """Return the reason why the user cannot edit the page live with others, or None if they can."""
         state = self.state
-        if not state.heads:
+        if self.is_gone:
             return "erased"
         if state.is_trashed:
             return "trashed"
@@ -70,11 +70,9 @@ class Page:
     def has_erased(self, versions: Collection[Cid], number: int = 0) -> bool:
         """Tell whether the whole page, or text in one of `versions`, was erased.
 
-        `number` is the id of a stored draft based on `versions`. Return False if it has no erased text.
+        `number` is the id of a stored draft based on `versions`.
         """
-        if number in self.spared:
-            return False
-        return not self.state.heads or not self.erased.isdisjoint(versions)
+        return self.is_gone or (number not in self.older and not self.erased.isdisjoint(versions))
 
     def bases(self, tree: Tree, clock: Clock) -> list[Cid]:
         """List the page versions that a shared draft started from, or that were published from it.
@@ -98,37 +96,19 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
         (item, PAGE, _MOST_MADE),
     )
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
-    drops = [one for one in _drops(db, item) if one.record.author == me or has_admin_right(db, one.record)]
+    every, state = drops_of(db, item), state_of(db, item)
+    drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
+    if not drops:
+        return Page(state, made, frozenset())
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
-    state = state_of(db, item)
-    page = Page(state, made, erased - set(state.wording.merged))
-    if not any(page.has_erased(row.versions) for row in draft_rows(db, item)):
-        return page
-    abouts = {one.about for one in drops if one.about} - erased
-    lacks_text = state.wording.awaited or (state.heads and read_wording(db, files, state.wording) is None)
-    if lacks_text or any(time_of(db, cid) is None for cid in abouts):
-        page = replace(page, is_arriving=True)
-    if not state.heads:
-        return page
-    remaining, over = remaining_text(db, files, item), {cid for one in drops for cid in one.over}
-    held = (one.record for one in records_of(db, item) if one.record.is_item)
-    # No erased version follows these, so none was made of a draft that they start.
-    last = {cid for one in held for cid in one.replaces} - over
-
-    def is_spared(draft: StoredDraft) -> bool:
-        tree, start = draft.tree, draft.tree.start
-        is_private = not draft.published and set(tree.authors.values()) <= {me}
-        lines = (start.title, *start.tags, *start.text.split("\n"))
-        return (is_private or last.issuperset(start.versions)) and all(
-            one.strip() in remaining for one in lines
+    older = frozenset(row.number for row in draft_rows(db, item) if row.drops == len(every))
+    if state.heads:
+        is_arriving = state.cleaned > state.level or read_wording(db, files, state.wording) is None
+    else:
+        is_arriving = any(
+            one.about and one.about not in erased and not time_of(db, one.about) for one in drops
         )
-
-    return replace(page, spared=frozenset(one.number for one in load_drafts(db, item) if is_spared(one)))
-
-
-def _drops(db: sqlite3.Connection, item: Cid) -> list[Drop]:
-    query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY time"
-    return [read_drop(decoded(block)) for (block,) in db.execute(query, (item, DROP)).fetchall()]
+    return Page(state, made, erased - set(state.wording.merged), older, is_arriving and not state.ended)
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
@@ -136,7 +116,7 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
 
     Words found in the result are known not to be erased.
     """
-    left = held_versions(db, [one.about for one in _drops(db, item) if one.about][-1:])
+    left = held_versions(db, [one.about for one in drops_of(db, item) if one.about][-1:])
     wordings = (state_of(db, item).wording, *(wording_of(one.record) for one in left if one.record.is_item))
     texts = filter(None, (read_wording(db, files, one) for one in wordings))
     return "\n".join(part for one in texts for part in (one.title, *one.tags, one.text))

@@ -14,7 +14,8 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.page import ARRIVAL_SECONDS, Page, is_writer, read_page, read_start
+from pknd.library.live.page import Page, is_writer, read_page, read_start
+from pknd.library.live.point import forget_texts_of
 from pknd.library.live.stored import StoredDraft
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
@@ -30,6 +31,8 @@ _MOST_TRIED = 12
 _REDIAL_SECONDS = 5.0
 _MOST_PEERS = 64
 _MOST_EARLIER = 4
+_RETURN_MS = 10 * 60_000
+"""A writer who is back within this time goes on with her colleagues. Later she is asked first."""
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 
 
@@ -52,6 +55,10 @@ class Room:
         """Whether the page has changes, made outside the draft, that the draft lacks."""
         self.drafts = list(drafts)
         self.current = self._resumed(resumes=resumes)
+        self.inherited: Clock = self.current.tree.whole_clock() if self.current and not resumes else {}
+        """The batches that came from the disk. Their writers may have discarded them since."""
+        self.keys = {one.tree.key for one in drafts}
+        """All drafts that the room has had. A tab in any other one must keep its own text."""
         # A clock that is behind must not make a newcomer the host.
         since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MOST_AHEAD_MS)
         self.session = Session(
@@ -77,8 +84,10 @@ class Room:
         last = next((one for one in reversed(self.drafts) if one.standing is not Standing.EARLIER), None)
         if last is not None and not resumes:
             has_company = any(one.writer.author != self.colleagues.me.author for one in self._others())
-            is_private = has_company and last.standing is Standing.ALONE
+            is_old = last.time + _RETURN_MS < self._env.now()
+            is_private = has_company and (last.standing is Standing.ALONE or is_old)
             is_outdated = not self._others() and self.page.is_ahead_of(last.tree)
+            is_outdated |= self.page.has_erased(last.tree.start.versions)
             if is_private or is_outdated or covers(self.page.published, last.tree.whole_clock()):
                 last = None
         for one in self.drafts:
@@ -94,8 +103,9 @@ class Room:
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
                 seen = count
-                if not await env.store.changes.until(self._read_page, Topic.COMMITS, seconds=ARRIVAL_SECONDS):
-                    await self._read_page(waits=False)
+                self.page = await env.store.read(
+                    lambda db: read_page(db, env.store.files, self.item, env.keys.author)
+                )
             is_erased = self.current is not None and self._is_erased(self.current)
             # The room may have ended meanwhile, and must not announce itself again.
             if reason := self.ended or ("erased" if is_erased else self.page.obstacle(self.people.view)):
@@ -116,19 +126,6 @@ class Room:
             due = min(repeat, self._patience) if self.session.tree is None else repeat
             await self._changed.wait(max(due - env.monotonic(), 0))
 
-    async def _read_page(self, *, waits: bool = True) -> bool:
-        """Reload `self.page` from the database. Return False if the reload is put off.
-
-        With `waits`, it is put off while an erasure has arrived but the page's remaining text has not. That
-        text may show that the draft has no erased words, and can be kept.
-        """
-        store, me, draft = self._env.store, self._env.keys.author, self.current
-        page = await store.read(lambda db: read_page(db, store.files, self.item, me))
-        if waits and page.is_arriving and draft and page.has_erased(draft.tree.start.versions, draft.number):
-            return False
-        self.page = page
-        return True
-
     def _seek(self) -> None:
         """Contact the page's other editors: greet those already connected, and connect to a few more."""
         session, connections = self.session, self.colleagues.network.connections
@@ -146,10 +143,7 @@ class Room:
                 self.colleagues.dial(self.item, one)
 
     async def _renew(self) -> None:
-        """Start a new shared draft from the page's text, if none exists or the current one is obsolete.
-
-        A draft with unpublished edits is replaced only if it is based on an erased version.
-        """
+        """Start a new shared draft from the page's text, if none exists or the current one is obsolete."""
         tree, store = self.session.tree, self._env.store
         if not self._needs_start():
             return
@@ -165,8 +159,6 @@ class Room:
     def _needs_start(self) -> bool:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._patience or not self._others()
-        if self.page.has_erased(tree.start.versions):
-            return True
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MOST_BYTES // 4
         return is_outdated and self.session.is_idle_host and covers(self.page.published, tree.whole_clock())
 
@@ -234,6 +226,7 @@ class Room:
             self.is_behind = False
             self._changed.set()
             self.drafts.append(self.current)
+            self.keys.add(tree.key)
         if any(one.peer.author != self.colleagues.me.author for one in self._connections.values()):
             self.current.standing = Standing.SHARED
 
@@ -274,6 +267,7 @@ class Room:
             self.current = None
         async with self._saving:
             await self._delete([draft])
+            await self._env.store.write(lambda db: forget_texts_of(db, self.item, draft.tree.whole_clock()))
         self.advance()
 
     async def _delete(self, drafts: Sequence[StoredDraft]) -> None:

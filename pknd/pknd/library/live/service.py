@@ -11,8 +11,9 @@ from functools import partial
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
-from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, clock_in, covers
+from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, Clock, clock_in, draft_field
 from pkn_protocol.records.ids import Cid, did_key, parse_cid
+from pkn_protocol.records.limits import WRITERS
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -21,8 +22,8 @@ from pknd.base.wakeup import Wakeup
 from pknd.library.editing.plan import SharedEdit
 from pknd.library.items import Items
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.erasing import erase_drafts
-from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page, read_start
+from pknd.library.live.page import Page, read_page, read_start
+from pknd.library.live.point import Point, needed_trees
 from pknd.library.live.publishing import plan_join, plan_version
 from pknd.library.live.room import Room
 from pknd.library.live.stored import load_drafts
@@ -33,10 +34,9 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import DraftRow, Standing, delete_drafts, draft_rows, note_published
+from pknd.storage.store.drafts import delete_drafts, draft_rows, note_published
+from pknd.storage.store.private_drafts import Base
 
-_GRACE_MS = 10 * 60_000
-"""Time to keep a fully published draft after its last tab closes. That tab may still submit its form."""
 _WATCH_MS = 24 * 3_600_000
 """Time after publishing during which a version is merged with concurrent versions from the same draft."""
 _GATHER_SECONDS = 0.5
@@ -62,12 +62,10 @@ class Live:
         self.colleagues = colleagues
         self._rooms: dict[Cid, Room] = {}
         self._tabs: dict[str, Tab] = {}
-        self._door = asyncio.Lock()
+        self.door = asyncio.Lock()
         """Held while a room opens or closes, and while drafts without a room are deleted."""
         self._published: dict[Cid, tuple[Cid, int]] = {}
         """For each item, the last version that this machine published from a shared draft, and its time."""
-        self._awaited: dict[Cid, int] = {}
-        """The items whose remaining text has not arrived after an erasure, and when each wait began."""
         self._has_work = Wakeup()
         self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
@@ -86,6 +84,14 @@ class Live:
         authors = dict.fromkeys(one.writer.author for one in self.colleagues.writing(parse_cid(item)))
         return tuple(Writer(did_key(one), view.name(one)[0], one == view.me) for one in authors)
 
+    def is_open(self, item: Cid) -> bool:
+        return item in self._rooms
+
+    def shows(self, clock: Clock) -> bool:
+        """Tell whether an open editor has batches of any of these tabs."""
+        trees = (room.session.tree for room in list(self._rooms.values()) if room.ended is None)
+        return any(tab in tree.authors for tree in trees if tree is not None for tab in clock)
+
     def tab(self, name: str) -> Tab | None:
         return self._tabs.get(name)
 
@@ -96,7 +102,7 @@ class Live:
         `name` is the tab's id in hex. Set `resumes` if the tab is reconnecting.
         """
         tab_id = from_hex(name, TAB_BYTES)
-        async with self._door:
+        async with self.door:
             room = await self._room(ref, resumes=resumes)
             tab = self._tabs[name] = Tab(room, tab_id)
             if (replaced := room.tabs.get(tab.id)) is not None:
@@ -121,22 +127,24 @@ class Live:
         if (room := self._rooms.get(item)) is None or room.ended is not None:
             if room is not None:
                 await room.save()
+            if not resumes:
+                # Steps also have what their writer deleted again, and what a colleague has discarded since.
+                await store.write(partial(_delete_unneeded, page=page))
             drafts = await store.read(lambda db: load_drafts(db, item))
             drafts = [one for one in drafts if not page.has_erased(one.tree.start.versions, one.number)]
             room = Room(self._env, self._people, self.colleagues, page, drafts, resumes=resumes)
             self._rooms[item] = room
             self.colleagues.tasks.begin(kept_up("live", room.run))
-            self._has_work.set()
         return room
 
     async def _leave(self, room: Room) -> None:
-        async with self._door:
+        async with self.door:
             if room.tabs or self._rooms.get(room.item) is not room:
                 return
             room.end("closed")
             del self._rooms[room.item]
-            self._changed.set()
             await room.save(touch=True)
+            self._env.store.changes.tell(Topic.DRAFTS)
 
     async def publish(self, ref: str, key: str, head: str, request: EditRequest) -> Published:
         """Publish the shared draft with id `key` as a new page version, up to the edit with id `head`.
@@ -158,37 +166,29 @@ class Live:
         item, planned = await store.read(plan)
         if isinstance(planned, Record):
             return await self._items.told(planned, (), unchanged=True)
-        published = await self._items.edit(ref, planned[0], shared=planned[1])
+        return await self._write(ref, item, *planned)
+
+    async def publish_apart(self, ref: str, base: Base, point: Point, request: EditRequest) -> Published:
+        """Publish a text that has left a shared draft at `point`.
+
+        The version names that point, so the colleagues' drafts and versions do not repeat its words.
+        """
+        store, me = self._env.store, self._env.keys.author
+        page = await store.read(lambda db: read_page(db, store.files, base.item, me))
+        # No other version of the draft has this tab, so none replaces this one.
+        clock = {**point.clock, self._env.random_bytes(TAB_BYTES): 1}
+        writers = tuple(point.writers(me, page.published))[:WRITERS]
+        shared = SharedEdit(base.versions, writers, draft_field(point.key, clock), is_by_others=True)
+        return await self._write(ref, base.item, request, shared)
+
+    async def _write(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
+        published = await self._items.edit(ref, request, shared=shared)
         # The version may be erased before the next sweep sees it.
-        await store.write(lambda db: note_published(db, item, clock_in(planned[1].draft)))
+        await self._env.store.write(lambda db: note_published(db, item, clock_in(shared.draft)))
         self._published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
         await self._join(item, is_new=True)
         return published
-
-    async def forget(self, ref: str, key: str, tab: str, count: int) -> None:
-        """Delete the closed shared draft with id `key`, because the user has submitted its text in a form.
-
-        Keep it if it has edits that the submitting browser tab, `tab`, had not seen. That tab had seen its
-        own edits, and the draft's first `count` batches of edits.
-        """
-        store, wanted, own = self._env.store, from_hex(key, NAME_BYTES), from_hex(tab, TAB_BYTES)
-
-        def find(db: sqlite3.Connection) -> list[int]:
-            item = find_item(db, ref).record.item_id
-            drafts = () if item in self._rooms else load_drafts(db, item)
-            return [
-                one.number
-                for one in drafts
-                if one.tree.key == wanted
-                and one.standing is not Standing.EARLIER
-                and one.tree.loose() is None
-                if all(batch.tab == own for batch in one.tree.batches(one.tree.line[count:]))
-            ]
-
-        async with self._door:
-            if numbers := await store.read(find):
-                await store.write(lambda db: delete_drafts(db, numbers))
 
     async def _join(self, item: Cid, *, is_new: bool = False) -> None:
         store, me, (own, _) = self._env.store, self._env.keys.author, self._published[item]
@@ -204,46 +204,13 @@ class Live:
                 self._published[item] = made.record.id, self._env.now()
 
     async def run(self) -> None:
-        """Background loop: merge concurrent versions of a shared draft, and delete obsolete drafts."""
+        """Background loop: merge concurrent versions of a shared draft."""
         while True:
             now = self._env.now()
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
             for item in list(self._published):
                 await self._join(item)
-            async with self._door:
-                waits = await self._sweep()
-            if waits is None and not self._published and not self._rooms:
-                await self._has_work.wait()
-            else:
-                await self._changed.wait(min(waits or (), default=None), gather=_GATHER_SECONDS)
-
-    def _read_drafts(self, db: sqlite3.Connection) -> tuple[list[DraftRow], dict[Cid, Page]]:
-        rows, files, me = draft_rows(db), self._env.store.files, self._env.keys.author
-        return rows, {item: read_page(db, files, item, me) for item in {row.item for row in rows}}
-
-    async def _sweep(self) -> list[float] | None:
-        """Delete erased drafts, and published drafts whose grace period is over.
-
-        Return the delays in seconds until other drafts are due, or None if there are no drafts.
-        """
-        store, now = self._env.store, self._env.now()
-        rows, pages = await store.read(self._read_drafts)
-        waits = []
-        self._awaited = {item: self._awaited.get(item, now) for item, one in pages.items() if one.is_arriving}
-        for item, page in pages.items():
-            if page.is_arriving and now < self._awaited[item] + ARRIVAL_SECONDS * 1000:
-                waits.append(_GATHER_SECONDS)
-                continue
-            own, published = [row for row in rows if row.item == item], page.published
-            if erased := [row.number for row in own if page.has_erased(row.versions, row.number)]:
-                await erase_drafts(self._env, self._publisher, page, erased)
-            if any(row.published.get(tab, 0) < published.get(tab, 0) for row in own for tab in row.clock):
-                await store.write(partial(note_published, item=item, clock=published))
-            done = [row for row in own if item not in self._rooms and covers(published, row.clock)]
-            if due := [row.number for row in done if row.time + _GRACE_MS <= now]:
-                await store.write(partial(delete_drafts, numbers=due))
-            waits += [(row.time + _GRACE_MS - now) / 1000 for row in done if row.number not in due]
-        return waits if rows else None
+            await (self._changed if self._published else self._has_work).wait(gather=_GATHER_SECONDS)
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
         room, visits = self._rooms.get(message.item), 0
@@ -269,3 +236,9 @@ class Live:
         for room in self._rooms.values():
             room.end("closed")
         await self.colleagues.tasks.stop(grace=1)
+
+
+def _delete_unneeded(db: sqlite3.Connection, page: Page) -> None:
+    needed, rows = needed_trees(db, page), draft_rows(db, page.state.item)
+    # The sweep erases the others, which also clears the disk of them.
+    delete_drafts(db, [row.number for row in rows if row not in needed and not page.has_erased(row.versions)])

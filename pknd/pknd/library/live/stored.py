@@ -40,9 +40,9 @@ class StoredDraft:
             self.time = env.now()
         messages: list[m.Message] = [] if self.number else [m.Begin(self.item, tree.start)]
         messages += [m.Steps(self.item, *run) for run in tree.runs(tree.order[count:])]
-        row = DraftRow(
-            self.number, self.item, tree.start.versions, state[1], self.time, tree.whole_clock(), {}
-        )
+        clock = tree.whole_clock()
+        own = {tab: seq for tab, seq in clock.items() if tree.typist(tab) == env.keys.author}
+        row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, clock, {}, own)
         self.number = await env.store.write(
             lambda db: save_draft(db, row, [encode_message(m.Envelope(one)) for one in messages])
         )

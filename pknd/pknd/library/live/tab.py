@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
 from typing import Any
@@ -74,7 +74,9 @@ class Tab:
         for draft in self.room.earlier():
             if draft.tree.head.hex() == key:
                 last = {one.tab: one for one in draft.tree.batches(draft.tree.line) if not one.is_in(known)}
-                first, *others = (replace(one, steps="") for one in list(last.values())[-b.MOST_RUN :])
+                # The user has seen the difference, so the steps count as hers.
+                batches = sorted(last.values(), key=lambda one: one.author != self.room.colleagues.me.author)
+                first, *others = (replace(one, steps="") for one in batches[: b.MOST_RUN])
                 self._offer(head, [replace(first, steps=_checked_text(steps, b.MOST_STEP_BYTES)), *others])
                 return
 
@@ -90,7 +92,7 @@ class Tab:
             drafts[room.current.tree.key.hex()] = room.current
         if (draft := drafts.get(key)) is None:
             return
-        if draft is room.current and (len(room.tabs) > 1 or room.session.peers):
+        if draft is room.current and room.session.peers:
             raise DomainError(ErrorCode.CONFLICT, "others are writing in this draft, so it stays")
         await room.forget(draft)
 
@@ -121,7 +123,8 @@ class Tab:
             return
         if tree is not self._tree:
             self._tree, self._head = tree, b""
-            yield {"type": "draft", **_start(tree), "versions": list(map(cid_text, tree.start.versions))}
+            versions, held = list(map(cid_text, tree.start.versions)), [one.hex() for one in self.room.keys]
+            yield {"type": "draft", **_start(tree), "versions": versions, "held": held}
         if tree.head != self._head:
             keep = tree.fork(self._head)[0]
             self._head = tree.head
@@ -132,18 +135,20 @@ class Tab:
             if loose[1] is not None:
                 keep, names = tree.fork(loose[1])
                 yield {"type": "loose", "keep": keep, "batches": _batches(tree.batches(names))}
-        if (people := self._company()) != self._people:
+        if (people := self._company(tree)) != self._people:
             self._people = people
             yield people
         yield from self._earlier_drafts()
 
-    def _company(self) -> Event:
+    def _company(self, tree: Tree) -> Event:
         room = self.room
         present = [one.writer for one in room.colleagues.writing(room.item)]
         cursors = (one for one in room.session.cursors.values() if one.place and one.writer in present)
         return {
             "type": "people",
             "behind": room.is_behind,
+            "peers": bool(room.session.peers),
+            "typists": list(self._typists(tree, {one.author for one in present})),
             "people": [
                 {**self._person(one), "own": one == room.colleagues.me.author}
                 for one in dict.fromkeys(writer.author for writer in present)
@@ -154,6 +159,17 @@ class Tab:
                 if one.tab != self.id
             ],
         }
+
+    def _typists(self, tree: Tree, present: Collection[AuthorId]) -> Iterator[Event]:
+        """Describe the tabs with unpublished batches. Those numbered up to `after` are published."""
+        room, published = self.room, self.room.page.published
+        for tab, seq in tree.clock.items():
+            if seq > (after := published.get(tab, 0)) and (author := tree.typist(tab)) is not None:
+                is_own = author == room.colleagues.me.author
+                is_absent = not is_own and (author not in present or seq <= room.inherited.get(tab, 0))
+                yield {"tab": tab.hex(), "after": after, "own": is_own, "absent": is_absent} | self._person(
+                    author
+                )
 
     def _person(self, author: AuthorId) -> Event:
         return {"id": did_key(author), "name": self.room.people.view.name(author)[0]}
@@ -170,6 +186,7 @@ class Tab:
                 | {"key": tree.head.hex()}
                 | {"batches": _batches(tree.batches(tree.line)), "known": count}
                 | {"time": one.time, "ask": not one.was_open}
+                | {"writers": sorted({by["name"] for by in self._typists(tree, ()) if not by["own"]})}
                 for one, (tree, count) in zip(drafts, counts, strict=True)
             ]
             yield {"type": "earlier", "drafts": shapes}

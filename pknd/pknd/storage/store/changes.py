@@ -45,7 +45,7 @@ class Topic(IntEnum):
     KEPT = auto()
     """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
     DRAFTS = auto()
-    """A private draft has begun or ended, or has lost words by an erasure."""
+    """A draft has begun or ended, or has lost words by an erasure."""
     OWN_STATE = auto()
     """Trust, keys, names or addresses, which the user's devices share."""
 
@@ -96,6 +96,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.DRAFTS: (
         "INSERT ON private_draft",
         "DELETE ON private_draft",
+        "INSERT ON live_draft",
         "UPDATE ON private_draft WHEN new.stamp GLOB 'cleaned.*'",
     ),
     Topic.UNDELIVERED: ("INSERT ON undelivered",),

@@ -30,18 +30,32 @@ class DraftRow:
     time: int
     clock: Clock
     published: Clock
-    """The batches that a version has had, even one that is erased by now."""
+    """The batches that a version has had, even one that is erased by now, or that the user has discarded."""
+    own: Clock
+    """The user's batches."""
+    drops: int | None = None
+    """For a tree of release 0.4, the number of its page's drops that it has outlasted."""
 
 
 def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow]:
     """List the drafts of one item or of all, oldest first."""
     query = (
-        "SELECT number, item, versions, standing, time, clock, published FROM live_draft"
-        " WHERE coalesce(item = ?, 1) ORDER BY number"
+        "SELECT number, item, versions, standing, time, clock, published, coalesce(own, clock), drops"
+        " FROM live_draft WHERE coalesce(item = ?, 1) ORDER BY number"
     )
     return [
-        DraftRow(number, Cid(of), _ids(versions), Standing(standing), time, *map(read_clock, clocks))
-        for number, of, versions, standing, time, *clocks in db.execute(query, (item,))
+        DraftRow(
+            number,
+            Cid(of),
+            _ids(versions),
+            Standing(standing),
+            time,
+            read_clock(clock),
+            read_clock(published),
+            read_clock(own),
+            drops,
+        )
+        for number, of, versions, standing, time, clock, published, own, drops in db.execute(query, (item,))
     ]
 
 
@@ -56,18 +70,18 @@ def draft_entries(db: sqlite3.Connection, number: int) -> list[bytes]:
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
     """Add entries to a draft, and return its number. The number 0 makes a new draft."""
-    [number] = db.execute(
-        "INSERT INTO live_draft VALUES (?, ?, ?, ?, ?, ?, x'') ON CONFLICT (number) DO UPDATE"
-        " SET standing = excluded.standing, time = excluded.time, clock = excluded.clock RETURNING number",
-        (
-            row.number or None,
-            row.item,
-            b"".join(row.versions),
-            row.standing,
-            row.time,
-            write_clock(row.clock),
-        ),
-    ).fetchone()
+    number, values = row.number, (row.standing, row.time, write_clock(row.clock), write_clock(row.own))
+    if not number:
+        [number] = db.execute(
+            "INSERT INTO live_draft (standing, time, clock, own, item, versions, published)"
+            " VALUES (?, ?, ?, ?, ?, ?, x'') RETURNING number",
+            (*values, row.item, b"".join(row.versions)),
+        ).fetchone()
+    else:
+        query = "UPDATE live_draft SET (standing, time, clock, own) = (?, ?, ?, ?) WHERE number = ?"
+        if not db.execute(query, (*values, number)).rowcount:
+            # It was erased meanwhile.
+            return number
     db.executemany(
         "INSERT INTO live_entry"
         " SELECT ?1, coalesce(max(position) + 1, 0), ?2 FROM live_entry WHERE draft = ?1",

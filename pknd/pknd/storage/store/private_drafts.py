@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict, field, replace
 from enum import StrEnum
 from typing import Any
+from zlib import crc32
 
 from pkn_protocol.live.drafts import Content
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
@@ -26,6 +27,8 @@ class Cause(StrEnum):
     """Old versions were deleted, and its start with them."""
     ERASED = "erased"
     MOVED = "moved"
+    ORIGIN = "origin"
+    """It is a copy of a page that was since moved or erased, or had words erased."""
     CLEANED = "cleaned"
     """The user erased words in the draft itself."""
 
@@ -53,7 +56,10 @@ class PrivateDraft:
     place: str = "edit"
     """Its editor: "edit" or "suggest" for an item, or else an address."""
     fields: Mapping[str, str] = field(default_factory=dict)
-    """The other fields of its form. `live` is the point that it has reached in a shared draft."""
+    """The other fields of its form. `live` is the point that it has reached in a shared draft.
+
+    `origin` is the `base_text` of the earlier version, or the other page, that its text was copied from.
+    """
     stamp: str = ""
     """The tab that saved it last, and the number of that save."""
 
@@ -156,7 +162,8 @@ def clean_private_draft(db: sqlite3.Connection, name: str, clean: Callable[[str]
         delete_drafts(db, [row.number for row in draft_rows(db, base.item)])
     fields = {key: value for key, value in draft.fields.items() if key != "live"}
     fields |= {key: clean(fields[key]) for key in ("message", "folder") if key in fields}
-    present, stamp = draft.present.cleaned(clean), f"{Cause.CLEANED}.{draft.time}"
+    present = draft.present.cleaned(clean)
+    stamp = f"{Cause.CLEANED}.{draft.time + crc32(present.whole.encode())}"
     put_private_draft(
         db, replace(draft, base=base, present=present, cause=Cause.CLEANED, fields=fields, stamp=stamp)
     )
@@ -181,3 +188,28 @@ def keep_draft_files(db: sqlite3.Connection, draft: str, names: Collection[str])
     """Delete all other files of a draft."""
     query = "DELETE FROM draft_file WHERE draft = ? AND name NOT IN (SELECT value FROM json_each(?))"
     db.execute(query, (draft, _json(list(names))))
+
+
+def draft_ids(db: sqlite3.Connection) -> list[str]:
+    return [name for (name,) in db.execute("SELECT id FROM private_draft ORDER BY time")]
+
+
+def drafted_items(db: sqlite3.Connection) -> list[Cid]:
+    """List the items with a private draft, a stored tree, or a file that was published early."""
+    query = (
+        "SELECT item FROM private_draft UNION SELECT item FROM live_draft UNION SELECT item FROM early_file"
+    )
+    return [Cid(item) for (item,) in db.execute(query) if item is not None]
+
+
+def put_early_file(db: sqlite3.Connection, file: Cid, item: Cid) -> None:
+    """Note a file that is published before its page, for the colleagues in the editor."""
+    db.execute("INSERT OR IGNORE INTO early_file VALUES (?, ?)", (file, item))
+
+
+def early_files(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+    return [Cid(file) for (file,) in db.execute("SELECT file FROM early_file WHERE item = ?", (item,))]
+
+
+def forget_early_file(db: sqlite3.Connection, file: Cid) -> None:
+    db.execute("DELETE FROM early_file WHERE file = ?", (file,))

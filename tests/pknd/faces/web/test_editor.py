@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import aiohttp
 import pytest
 from lxml import html
 
@@ -13,23 +12,13 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
+from tests.support.forms import submit
 from tests.support.inside import Inside
 from tests.support.page import KEY, Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
 from tests.support.photos import photo
 from tests.support.settling import settle
-
-
-async def submit(browser: Browser, page: str, *files: tuple[str, bytes], **typed: str) -> str:
-    """Send the editor's form as it stands in a page, with some changes."""
-    [form] = html.fromstring(page).xpath("//form[@data-editor]")
-    fields = [(name, value.removeprefix("\n")) for name, value in form.form_values() if name not in typed]
-    data = aiohttp.FormData([*fields, *typed.items()], quote_fields=False)
-    for name, content in files:
-        data.add_field("files", content, filename=name)
-    async with browser.session.post(browser.address + form.action, data=data) as answer:
-        return await answer.text()
 
 
 async def titles(person: Inside) -> dict[str, str]:
@@ -85,8 +74,8 @@ async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside
 
     await library.items.old_versions.drop(item)
     page = await submit(browser, opened, text="Spelt.")
-    assert "cannot be merged" in page
-    await submit(browser, page)
+    assert "two wordings" in page and "245" in page and "Spelt." in page
+    await submit(browser, page, text="Spelt.")
     assert (await seen(anna.daemon, item)).text == "Spelt."
 
     await library.items.retract(item)

@@ -1,4 +1,4 @@
-"""A closed draft meets tidying, erasure, a move, a backup and a repair. A flood meets its limits."""
+"""A closed draft meets an erasure, a move, a backup and a repair. A flood meets its limits."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support.inside import Inside
 from tests.support.links import on_disk
 from tests.support.live import editor
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, change, page, wiki
+from tests.support.wiki import CIRCLE, page, wiki
 
 TEXT = "# Minutes\n\nThe code is swordfish\n"
 PARAGRAPH = {"type": "paragraph"}
@@ -48,7 +48,7 @@ async def kept(person: Inside) -> list[str]:
 
 
 @pytest.mark.slow
-async def test_unpublished_words_outlast_tidying_and_are_kept_without_a_secret(tmp_path: Path) -> None:
+async def test_steps_that_no_tab_saved_as_text_are_kept_without_a_secret(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben):
         item, library = await page(ada, TEXT), ada.daemon.library
         keys = [
@@ -57,23 +57,6 @@ async def test_unpublished_words_outlast_tidying_and_are_kept_without_a_secret(t
             step(24, PARAGRAPH, PARAGRAPH, depth=1),
             step(26, "pike"),
         ]
-        await leave_draft(ben, item, *keys, step(1, "code is swordfish"))
-        await change(ada, item, "swordfish", "swordfish\n\nMore")
-        await library.items.old_versions.drop(item)
-        await settle()
-        async with editor(ben, item) as second:
-            await settle()
-            [draft] = second.earlier
-            second.join(draft)
-            await settle()
-            # An open editor goes on too, and is handed its words for the new start.
-            await change(ada, item, "More", "More still")
-            await library.items.old_versions.drop(item)
-            await settle()
-            assert "ended" not in second.last and "still" in second.text
-            assert [one["ask"] for one in second.earlier] == [False] and not await kept(ben)
-
-        item = await page(ada, TEXT.replace("Minutes", "Keys"))
         await leave_draft(ben, item, *keys, step(1, "code is swordfish"))
         # Ada's own secret was published, so it is no unpublished word of hers.
         other = await page(ada, "# Other\n")

@@ -141,6 +141,8 @@ async def test_an_earlier_draft_joins_after_a_yes_and_only_once(tmp_path: Path) 
                 first.join(draft)
                 await settle()
                 assert second.words == ["mine"] and not first.earlier
+                second.type("his")
+                await settle()
                 with pytest.raises(DomainError, match="others are writing"):
                     await first.tab.forget(first.last["draft"]["key"])
 
@@ -153,7 +155,7 @@ async def test_an_earlier_draft_joins_after_a_yes_and_only_once(tmp_path: Path) 
                 assert "none" in one.text and one.earlier[0]["ask"]
                 one.join(one.earlier[0])
             await settle()
-            assert first.words == second.words == ["mine"] and not second.earlier
+            assert first.words == second.words == ["mine", "his"] and not second.earlier
 
 
 @pytest.mark.long

@@ -18,6 +18,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, tree_around
+from pknd.faces.web.editors.draft_forms import opened, start_of
 from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.links import LinkForm, found_links
@@ -57,6 +58,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
         raise DomainError(ErrorCode.CONFLICT, "a copy needs a text that is here and not too long")
     context = await _context(face, origin)
     values = BLANK | {"text": origin.text, "to": context["offered"][0]}
+    values["origin"] = await start_of(face, origin) if origin.in_circle else ""
     team = query.get("to", origin.audience)
     circles = [one for one in await face.writable_circles() if one.name == team]
     if circles and origin.audience in _sources(face, team):
@@ -70,7 +72,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
         }
         context |= {"action": "/write", "circles": circles, "offered": [team, PRIVATE]}
         context["is_template"] = "to" in query
-    return face.render(request, "copy.html", values=values, **context)
+    return face.render(request, "copy.html", **await opened(request, values), **context)
 
 
 async def _cut(request: web.Request) -> web.StreamResponse:

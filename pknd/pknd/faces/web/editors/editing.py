@@ -10,32 +10,35 @@ from typing import Any
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
+from pkn_protocol.control.items import (
+    BY_SUGGESTION,
+    NOT_AT_ALL,
+    EditRequest,
+    ItemDetail,
+    Published,
+    TextState,
+)
+from pkn_protocol.records.ids import cid_text
 from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
+from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import tree_around
 from pknd.faces.web.common.words import sentence
-from pknd.faces.web.editors import together
-from pknd.faces.web.editors.editor import Sheet, has_visual_editor, submitted, takes_files, values_of
+from pknd.faces.web.editors.draft_forms import after_its_page, happened, opened, start_of
+from pknd.faces.web.editors.editor import Sheet, has_visual_editor, leave, submitted, takes_files, values_of
 from pknd.faces.web.editors.writing import as_new
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.html.tasks import ticked
 from pknd.library.contents.hidden_comments import with_comments_of
-from pknd.library.links.targets import named_item
+from pknd.library.drafts.rebasing import Fate
+from pknd.library.drafts.service import Outcome
+from pknd.library.live.point import point_of
 from pknd.library.versions.editors import refusal
 
 _FETCH_SECONDS = 10.0
 _CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MOST_WORDINGS)}}
-_READERS_CHANGED = (
-    "It got other readers while you wrote, so nothing was saved. "
-    "Publishing again gives your text to the new readers, and replaces the current one."
-)
-_BASE_GONE = (
-    "The version that you began with is gone, so your changes cannot be merged with later ones. "
-    "Compare your text with the current one: publishing again replaces that."
-)
 
 
 def routes() -> list[web.RouteDef]:
@@ -59,43 +62,91 @@ async def editable(face: Face, ref: str) -> ItemDetail:
 async def _open(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     item = await editable(face, request.match_info["item"])
-    if item.reader:
-        return go_to(f"/items/{item.item}/suggest")
+    if item.reader or (item.editing == BY_SUGGESTION and item.item in face.services.drafts.items):
+        return go_to(str(request.rel_url.with_path(f"/items/{item.item}/suggest", keep_query=True)))
     if item.editing == BY_SUGGESTION:
         raise refusal(item.kind, item.item, in_circle=item.in_circle)
+    current, place, origin = item, "edit", ""
     if item.id not in item.heads:
         # The old text takes the place of the current one.
         current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
-        item = replace(item, shown=current.shown)
-    return face.render(request, "edit.html", values=values_of(item), **await _edit_context(face, item))
+        origin = await start_of(face, replace(item, shown=(item.id,)))
+        item, place = replace(item, shown=current.shown), item.id
+    context = await opened(request, {**values_of(item), "origin": origin}, current, place)
+    return face.render(request, "edit.html", **context, **await _edit_context(face, item))
 
 
 async def _edit(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    if isinstance(found := await edited_in(request), web.StreamResponse):
+        return found
+    ref, item, outcome = found
+
+    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        await check_outcome(face, item, outcome)
+        draft, point, live = outcome.draft, point_of(sheet.form.draft), face.services.live
+        if point.key and sheet.values["head"]:
+            try:
+                change = await change_in(sheet, item)
+                return _left(await live.publish(ref, point.key.hex(), sheet.values["head"], change))
+            except DomainError as error:
+                if error.code != ErrorCode.NO_SUCH_ITEM:
+                    raise
+        sheet.take(draft)
+        if outcome.is_spent and point.clock and not sheet.files:
+            return f"/items/{item.item}", ()
+        change, point = await change_in(sheet, item), point_of(draft)
+        if point.has_company and draft.base is not None:
+            return _left(await live.publish_apart(ref, draft.base, point, change))
+        return _left(await face.services.items.edit(ref, change))
+
+    context = await _edit_context(face, item)
+    # The user may have become a reader while typing. The refused text comes back as a suggestion.
+    editor = "suggest" if item.reader else "edit"
+    return await submitted(request, save, f"{editor}.html", action=f"/items/{ref}/{editor}", **context)
+
+
+def _left(published: Published) -> tuple[str, Sequence[str]]:
+    return f"/items/{published.item}", published.warnings
+
+
+async def edited_in(request: web.Request) -> tuple[str, ItemDetail, Outcome] | web.StreamResponse:
+    """Find the item that a sent form changes by now, with its reference. Answer the form if it is gone."""
     face, ref = request.app[FACE], request.match_info["item"]
+    sheet, drafts = Sheet(face, await face.form(request)), face.services.drafts
+    outcome = await drafts.check(sheet.form)
+    if sheet.values["in_team"] or (outcome.page and outcome.page.state.ended):
+        outcome = await drafts.settled(sheet.form) if outcome.fate is Fate.WAITS else outcome
+        if outcome.fate is Fate.ENDED:
+            return leave(request, *await after_its_page(face, outcome))
+        if outcome.fate is Fate.WAITS and outcome.page and outcome.page.is_gone:
+            await sheet.receive_files()
+            await sheet.keep()
+            return leave(
+                request, "/drafts", ["Nothing was published, since the page's new text has not arrived."]
+            )
+    if outcome.fate is Fate.MERGED and outcome.draft.base is not None:
+        ref = cid_text(outcome.draft.base.item)
     try:
-        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+        return ref, await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS), outcome
     except DomainError as error:
         if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
             raise
         return await as_new(request, "It is no longer here. You can keep your text as a new one.")
 
-    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
-        change = await change_in(sheet, item)
-        try:
-            published = await together.publish(face, item.item, ref, sheet, change)
-        except DomainError as error:
-            if error.code != ErrorCode.NO_SUCH_ITEM:
-                raise
-            sheet.values["base"] = values_of(item)["base"]
-            has_moved = named_item(f"pkn:{ref}") is not None and ref not in (item.id, item.item)
-            raise DomainError(ErrorCode.CONFLICT, _READERS_CHANGED if has_moved else _BASE_GONE) from error
-        return f"/items/{published.item}", published.warnings
 
-    context = await _edit_context(face, item)
-    if item.reader:
-        # The user became a reader while typing. The refused text comes back as a suggestion.
-        return await submitted(request, save, "suggest.html", action=f"/items/{ref}/suggest", **context)
-    return await submitted(request, save, "edit.html", **context)
+async def check_outcome(face: Face, item: ItemDetail, outcome: Outcome) -> None:
+    """Refuse a form whose writer must first see its new readers, or its merge with the surviving text."""
+    draft, start = outcome.draft, outcome.start
+    if outcome.fate is not Fate.MERGED or start is None:
+        return
+    if cid_text(start.item) != item.item:
+        advice = await face.readers(item, await face.speakers())
+    elif count_conflicts(draft.present.text) > item.conflicts:
+        advice = "Some places now have two wordings. Choose one in each."
+    else:
+        return
+    raise DomainError(ErrorCode.CONFLICT, f"Nothing is published yet. {happened(draft.cause)} {advice}")
 
 
 async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:

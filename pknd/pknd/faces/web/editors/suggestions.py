@@ -10,11 +10,10 @@ from aiohttp import web
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
-from pknd.base.errors import DomainError
-from pknd.faces.web.editors.editing import change_in, context_of, editable
+from pknd.faces.web.editors.draft_forms import opened
+from pknd.faces.web.editors.editing import change_in, check_outcome, context_of, editable, edited_in
 from pknd.faces.web.editors.editor import Sheet, submitted, values_of
 from pknd.faces.web.face import FACE, field, go_to
-from pknd.library.remarks.seen_readers import ReadersChangedError
 
 
 def routes() -> list[web.RouteDef]:
@@ -32,25 +31,24 @@ async def _open(request: web.Request) -> web.StreamResponse:
     # An admin decides on other people's items too, and may still prefer to suggest.
     if item.decides and (item.trust is Trust.SELF if item.begun_by is None else item.begun_by.own):
         return go_to(f"/items/{item.item}/edit")
-    return face.render(request, "suggest.html", values=values_of(item), **await context_of(face, item))
+    context = await opened(request, values_of(item), item, "suggest")
+    return face.render(request, "suggest.html", **context, **await context_of(face, item))
 
 
 async def _suggest(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
-    item = await face.services.items.show(ref, fetch=False, timeout_s=0)
+    face = request.app[FACE]
+    if isinstance(found := await edited_in(request), web.StreamResponse):
+        return found
+    ref, item, outcome = found
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
-        change = await change_in(sheet, item)
-        change = replace(change, suggest=True, message=sheet.values["message"])
-        try:
-            sent = await face.services.items.edit(ref, change)
-        except ReadersChangedError as error:
-            # The form comes back for the new item, and names its readers.
-            sheet.values["base"] = values_of(item)["base"]
-            raise DomainError(error.code, error.message, "send it again to reach them") from error
+        await check_outcome(face, item, outcome)
+        change = replace(await change_in(sheet, item), suggest=True, message=sheet.values["message"])
+        sent = await face.services.items.edit(ref, change)
         return f"/items/{sent.item}", sent.warnings
 
-    return await submitted(request, save, "suggest.html", **await context_of(face, item))
+    context = await context_of(face, item)
+    return await submitted(request, save, "suggest.html", action=f"/items/{ref}/suggest", **context)
 
 
 async def _decline(request: web.Request) -> web.StreamResponse:

@@ -1,24 +1,24 @@
-"""Writing together: the editor's connection to a shared draft, and the list of writers for readers."""
+"""The sockets of open tabs: the editor's shared draft, the list of writers, and the daemon's pulse."""
 
 from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Coroutine, Mapping
+from collections.abc import Coroutine
 from contextlib import suppress
 from typing import Any
 
 from aiohttp import WSMsgType, web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import merge_texts
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
 from pknd.faces.web.common.signs import hue
 from pknd.faces.web.editors.editor import Sheet
-from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.face import FACE, field
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.library.contents.hidden_comments import with_comments_of
 from pknd.library.live.tab import Tab
@@ -34,12 +34,12 @@ _FETCH_SECONDS = 10.0
 
 def routes() -> list[web.RouteDef]:
     return [
+        web.get("/pulse", _pulse),
         web.get("/items/{item}/writers", _writers),
         web.get("/items/{item}/live", _attend),
         web.post("/items/{item}/live/merge", _merge),
         web.post("/items/{item}/live/shared", _shared),
         web.post("/items/{item}/live/files", _share_file),
-        web.post("/items/{item}/live/forget", _discard),
     ]
 
 
@@ -70,6 +70,16 @@ async def _until_one_ends(*works: Coroutine[Any, Any, object]) -> None:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _pulse(request: web.Request) -> web.StreamResponse:
+    """Answer each beat of a tab with a count of the changes that editors mind."""
+    changes, socket = request.app[FACE].changes, await _opened(request)
+    with suppress(ConnectionError):
+        while True:
+            await socket.send_json(changes.count(Topic.STATES, Topic.REMOVALS, Topic.DRAFTS))
+            await _message(socket)
+    return socket
 
 
 async def _writers(request: web.Request) -> web.StreamResponse:
@@ -178,48 +188,12 @@ async def _share_file(request: web.Request) -> web.StreamResponse:
         item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
         if not await face.services.live.is_shared(item.item):
             raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
-        await asyncio.to_thread(sheet.receive_files)
+        await sheet.receive_files()
         await sheet.attach(item)
+        for file in sheet.items.values():
+            await face.services.drafts.note_early_file(parse_cid(file), parse_cid(item.item))
         await sheet.publish_files()
     except (DomainError, OSError) as error:
         await asyncio.to_thread(face.pending.remove, sheet.files)
         return web.json_response({"message": explained(error, request).message})
     return web.json_response({"item": next(iter(sheet.items.values()), None)})
-
-
-async def _discard(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    await _forget(face, request.match_info["item"], _note_in(field(await face.form(request), "live")))
-    return web.json_response({})
-
-
-def _note_in(given: str) -> Mapping[str, Any]:
-    """Read the point of a shared draft that a form's text has reached (`Note` in the editor)."""
-    with suppress(ValueError, RecursionError):
-        match json.loads(given):
-            case {"key": str(), "tab": str(), "count": int()} as note:
-                return dict(note)
-    return {}
-
-
-async def _forget(face: Face, ref: str, note: Mapping[str, Any]) -> None:
-    """Delete this machine's shared draft, unless it has words that the form did not know."""
-    if not note or face.services.live.writing(ref):
-        return
-    with suppress(DomainError):
-        await face.services.live.forget(ref, note["key"], note["tab"], note["count"])
-
-
-async def publish(face: Face, item: str, ref: str, sheet: Sheet, change: EditRequest) -> Published:
-    """Publish an edit: as the shared draft if the form has that, or else for the ordinary merge."""
-    note = _note_in(sheet.values["live"])
-    if note and sheet.values["head"]:
-        try:
-            return await face.services.live.publish(ref, note["key"], sheet.values["head"], change)
-        except DomainError as error:
-            if error.code != ErrorCode.NO_SUCH_ITEM:
-                raise
-    published = await face.services.items.edit(ref, change)
-    # Left there, the draft would come back with the next edit.
-    await _forget(face, item, note)
-    return published

@@ -15,6 +15,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import folder_meant
 from pknd.faces.web.common.usual_readers import usual_readers
 from pknd.faces.web.common.words import few
+from pknd.faces.web.editors.draft_forms import opened
 from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.captured import first_line
@@ -38,7 +39,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     values["to"] = await usual_readers(request, request.query.get("to", ""))
-    return face.render(request, "write.html", values=values, **await _context(face))
+    return face.render(request, "write.html", **await opened(request, values), **await _context(face))
 
 
 async def _write(request: web.Request) -> web.StreamResponse:
@@ -76,12 +77,13 @@ async def _write(request: web.Request) -> web.StreamResponse:
 async def as_new(request: web.Request, reason: str) -> web.StreamResponse:
     """Offer the text and files of another editor's form as a new item."""
 
+    blank = {"base": "", "start": "", "origin": "", "live": "", "place": "/write"}
+
     async def refuse(_: Sheet) -> tuple[str, Sequence[str]]:
         raise DomainError(ErrorCode.CONFLICT, reason)
 
-    return await submitted(
-        request, refuse, "write.html", action="/write", **await _context(request.app[FACE])
-    )
+    context = await _context(request.app[FACE])
+    return await submitted(request, refuse, "write.html", blank, action="/write", **context)
 
 
 async def _context(face: Face) -> dict[str, Any]:

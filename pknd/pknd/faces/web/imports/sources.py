@@ -20,7 +20,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.usual_readers import usual_readers
-from pknd.faces.web.editors.editor import typed_tags
+from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
 
 _T = TypeVar("_T")

@@ -15,7 +15,7 @@ from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
-from pknd.faces.web.editors.editor import typed_tags
+from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.remarks.seen_readers import ReadersChangedError
 

@@ -16,6 +16,7 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
+from pknd.faces.web.editors.draft_forms import opened
 from pknd.faces.web.editors.editing import context_of, write_choice
 from pknd.faces.web.editors.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to, number
@@ -174,7 +175,8 @@ async def _ask(
     face, found = request.app[FACE], choices(merged.text or "")
     if found is None or in_editor or sum(one.open for one in found) != merged.conflicts:
         values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
-        return face.render(request, "join.html", values=values, **await context_of(face, detail))
+        context = await opened(request, values, detail, values["merged"])
+        return face.render(request, "join.html", **context, **await context_of(face, detail))
     return face.render(request, "merge.html", item=detail, merged=merged, places=found)
 
 

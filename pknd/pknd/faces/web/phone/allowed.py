@@ -15,7 +15,7 @@ _READ = (
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
     "/items/{item}/pictures/{number}",
-    *("/items/{item}/writers", "/items/{item}/live"),
+    *("/items/{item}/writers", "/items/{item}/live", "/pulse", "/drafts", "/drafts/file"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar", "signed", "since")),
@@ -28,7 +28,8 @@ _FORMS = (
 )
 _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
-    *("/items/{item}/live/" + part for part in ("merge", "files", "forget")),
+    *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
+    *("/drafts/" + part for part in ("save", "discard", "difference")),
     *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),

@@ -10,3 +10,8 @@ CREATE TABLE draft_file (
 );
 -- Files that were published for the colleagues in a shared draft, and that no version shows yet.
 CREATE TABLE early_file (file BLOB PRIMARY KEY, item BLOB NOT NULL) WITHOUT ROWID;
+-- A tree of release 0.4 counts as all the user's, and only a later drop can erase it.
+ALTER TABLE live_draft ADD COLUMN own BLOB;
+ALTER TABLE live_draft ADD COLUMN drops INTEGER;
+UPDATE live_draft SET drops =
+    (SELECT count(*) FROM record WHERE record.item = live_draft.item AND kind = 'drop' AND understood);

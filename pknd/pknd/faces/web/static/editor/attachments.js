@@ -1,7 +1,6 @@
 // @ts-nocheck
 // Files that were chosen, pasted or dropped. They stand in the text by their names, and travel with the form.
-import { newId } from "./drafts.js";
-import { action, element, replace } from "./tools.js";
+import { action, element, newId, replace } from "./tools.js";
 
 export class Attachments {
   /** @type {{ id: string, file: File, chosen: boolean, tried?: boolean, copied?: Promise<unknown> }[]} */

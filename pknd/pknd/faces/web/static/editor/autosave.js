@@ -1,136 +1,226 @@
-// @ts-nocheck
-// Keep a form as a draft while it is filled, and bring it back.
-// A draft includes the versions that it began with, so the daemon merges it with what others wrote since.
-import * as drafts from "./drafts.js";
-import { action, element, showState } from "./tools.js";
+// Keep a form as a draft in the daemon while it is filled. Its answers say when the page was erased or moved.
+import { pulse } from "../workplace/pulse.js";
+import { newId, part, showState } from "./tools.js";
+import { handedOver, keep, post } from "./unsent.js";
 
-const NOT_KEPT = ["", "token", "draft", "item", "files", "kept", "widen", "secret", "editor", "head"];
-const isChoice = (field) => field.type === "radio" || field.type === "checkbox";
-const fieldsOf = (form) => [...form.querySelectorAll("input, textarea, select")].filter((one) => !NOT_KEPT.includes(one.name));
-const valuesOf = (form) => fieldsOf(form).filter((one) => !isChoice(one) || one.checked).map((one) => [one.name, one.value]);
-const wordsOf = (form) => JSON.stringify(["title", "text", "tags"].map((name) => form.elements[name]?.value));
+/** @import { Attachments } from "./attachments.js" */
+/** @import { Form } from "./tools.js" */
 
-function fill(form, values) {
-  for (const field of fieldsOf(form)) {
-    const given = values.filter(([name]) => name === field.name).map(([, value]) => value);
-    if (isChoice(field)) field.checked = given.includes(field.value);
-    else if (given.length) field.value = given[0];
-  }
-}
+const PAUSE_MS = 300;
+const RETRY_MS = 3000;
+const WORDS = ["title", "text", "tags"];
+const UNKEPT = "Leave this tab open until the draft is saved.";
+const WAITS =
+  "This page was just moved, or something in it was erased. pkn waits for the rest of that change.";
 
-function addressOf(id, path = location.pathname + location.search) {
-  const address = new URL(path, location);
-  address.searchParams.set("draft", id);
-  return address;
-}
+export class Autosave {
+  tab = newId();
+  count = 0; // of changes
+  saved = 0; // the last change that the daemon has
+  files = /** @type {string[]} */ ([]); // those that the daemon has
+  sending = /** @type {Promise<void> | null} */ (null);
+  timer = 0;
+  checked = ""; // the daemon's `changes` at the last request
+  isKept = true; // the browser has what the daemon lacks
+  isPaused = true;
 
-function linkTo(draft, path) {
-  const { title, text } = Object.fromEntries(draft.values);
-  return element("a", { href: addressOf(draft.id, path) }, (title || text).trim().slice(0, 40) || "Untitled");
-}
-
-export function discard(form) {
-  form.dispatchEvent(new Event("discard"));
-  drafts.forget(form.elements.draft.value).finally(() => location.replace(addressOf(drafts.newId())));
-}
-
-// Fill a fresh form with its draft, and offer the other drafts of this place.
-function resume(form, place) {
-  const note = form.querySelector("[data-draft]");
-  const own = drafts.all().filter((one) => one.place === place);
-  // Write also offers the drafts of edits: their item may be gone, or have another address.
-  const home = form.dataset.editor;
-  const edits = form.elements.base ? [] : drafts.all().filter((one) => one.place.startsWith(`${home}/items/`));
-  const asked = history.state?.draft ?? new URLSearchParams(location.search).get("draft");
-  const draft = asked ? [...own, ...edits].find((one) => one.id === asked) : own.find((one) => !location.search || one.search === location.search);
-  if (draft) {
-    const base = form.elements.base?.value;
-    fill(form, draft.values);
-    const time = new Date(draft.time).toLocaleString("en-GB", { dateStyle: "long", timeStyle: "short" });
-    const since = base === form.elements.base?.value ? "" : " The text was changed meanwhile; those changes are kept when you publish.";
-    const anew = element("a", { href: addressOf(drafts.newId()) }, "Keep it for later");
-    note.append(element("p", {}, element("span", {}, `This is your draft of ${time}.${since}`), anew, action("Discard it", () => discard(form))));
-    note.lastChild.dataset.resumed = "";
-  }
-  const links = own.filter((one) => one !== draft).map((one) => linkTo(one));
-  if (links.length) note.append(element("p", {}, draft ? "Other drafts:" : "Drafts:", ...links));
-  const rows = edits.filter((one) => one !== draft).map((one) =>
-    element("p", {}, linkTo(one, one.place.slice(home.length)), element("a", { href: addressOf(one.id) }, "Make it a new text")),
-  );
-  if (rows.length) note.append(element("details", {}, element("summary", {}, "Unfinished edits"), ...rows));
-  return draft;
-}
-
-// Resolves to what the form begins with: a "draft", the "page", or the page "apart" from the drafts.
-export async function autosave(form, attachments) {
-  // Two homes may use one port in turn.
-  const place = form.dataset.editor + location.pathname;
-  const id = form.elements.draft;
-  const returned = "returned" in form.dataset;
-  const untouched = returned ? null : wordsOf(form);
-  const stored = new Set();
-  let draft = null;
-  let loading = [];
-  let safe = false;
-  let leaving = false;
-  let discarded = false;
-  const isChanged = () => wordsOf(form) !== untouched || attachments.all.length > 0 || loading.length > 0;
-  const isOurs = () => JSON.stringify(drafts.read(id.value)?.values) === JSON.stringify(draft?.values);
-
-  async function save() {
-    if (discarded) return;
-    safe = leaving = false;
-    try {
-      // Another tab has gone on with this draft: both texts are kept.
-      if (!id.value || !isOurs()) {
-        id.value = drafts.newId();
-        stored.clear();
-      }
-      // The daemon keeps a shared draft. A copy would linger here after a colleague has published it.
-      if (!isChanged() || "shared" in form.dataset) {
-        draft = null;
-        safe = true;
-        showState(isChanged() ? "Saved" : "");
-        return await drafts.forget(id.value);
-      }
-      if (history.state?.draft !== id.value) history.replaceState({ draft: id.value }, "");
-      const files = [...loading, ...attachments.all.map(({ id, chosen, file }) => ({ id, chosen, name: file.name }))];
-      const next = { id: id.value, place, search: draft?.search ?? location.search, time: Date.now(), values: valuesOf(form), files };
-      drafts.write(next);
-      draft = next;
-      for (const one of attachments.all.filter((one) => !stored.has(one.id))) {
-        showState("Saving…");
-        await one.copied;
-        if (draft !== next) return;
-        await (one.writing ??= drafts.writeFile(one.id, one.file).finally(() => delete one.writing));
-        stored.add(one.id);
-      }
-      if (draft !== next) return;
-      safe = true;
-      showState("Saved");
-    } catch {
-      showState("Not saved", "This browser cannot keep the draft. Leave the tab open until you publish.");
+  /** @param {Form} form @param {Attachments} attachments */
+  constructor(form, attachments) {
+    this.form = form;
+    this.attachments = attachments;
+    // After each key, `form.elements` would search the whole text for them again.
+    this.inputs = Object.fromEntries(
+      [...WORDS, "draft", "stamp", "start", "origin"].map((name) => [name, form.elements[name]]),
+    );
+    this.isDraft = form.dataset.opening === "draft";
+    this.untouched = this.words("defaultValue");
+    this.inputs.stamp.value = `${this.tab}.0`;
+    // The other scripts take a field's default for the published text.
+    const start = this.inputs.start.value ? JSON.parse(this.inputs.start.value).content : null;
+    for (const name of this.isDraft && !form.elements.merged ? WORDS : []) {
+      const { value } = this.inputs[name] ?? {};
+      Object.assign(this.inputs[name] ?? {}, {
+        defaultValue: [start?.[name] ?? ""].flat().join(", "),
+        value,
+      });
     }
+    this.ready = this.open();
   }
 
-  // The browser's own memory of the form would put an old text on a newer version.
-  form.autocomplete = "off";
-  form.addEventListener("input", save);
-  form.addEventListener("submit", (event) => (loading.length ? event.preventDefault() : (leaving = true)));
-  form.addEventListener("discard", () => (leaving = discarded = true));
-  addEventListener("beforeunload", (event) => {
-    if (!leaving && isChanged() && !(safe && isOurs())) event.preventDefault();
-  });
+  async open() {
+    const { form, attachments } = this;
+    await handedOver;
+    const boxes = [...form.querySelectorAll("[data-stored]")];
+    const files = await Promise.all(boxes.map((box) => storedFile(/** @type {HTMLElement} */ (box))));
+    if (files.length) attachments.restore(files.filter((one) => one !== null));
+    this.files = this.names();
+    this.isPaused = false;
+    form.addEventListener("input", () => this.changed());
+    pulse.addEventListener(
+      "beat",
+      () =>
+        (this.isDraft || this.inputs.start.value || this.inputs.origin.value) &&
+        this.checked !== pulse.changes &&
+        this.send(),
+    );
+    pulse.addEventListener("stopped", () => this.show());
+    pulse.addEventListener("back", () => this.send());
+    addEventListener("beforeunload", (event) => !this.isPaused && !this.isSafe() && event.preventDefault());
+    document.addEventListener("visibilitychange", () => this.saved < this.count && this.send());
+    if (this.words() !== this.untouched) this.changed();
+    this.show();
+  }
 
-  draft = returned ? drafts.read(id.value) : resume(form, place);
-  if (!draft) return returned ? "draft" : new URLSearchParams(location.search).has("draft") ? "apart" : "page";
-  id.value = draft.id;
-  loading = draft.files;
-  const files = await Promise.all(loading.map(async (one) => ({ ...one, file: await drafts.readFile(one.id).catch(() => null) })));
-  const lost = files.filter((one) => !one.file).map((one) => one.name);
-  if (lost.length && !returned) attachments.say(`The browser has not kept ${lost.join(", ")}. Choose it again.`);
-  for (const one of files) stored.add(one.id);
-  loading = [];
-  attachments.restore(files.filter((one) => one.file));
-  return "draft";
+  words(/** @type {"value" | "defaultValue"} */ kind = "value") {
+    return JSON.stringify(WORDS.map((name) => this.inputs[name]?.[kind].replaceAll("\r\n", "\n")));
+  }
+
+  attached() {
+    return this.attachments.all.filter((one) => this.attachments.isSent(one));
+  }
+
+  /** @returns {string[]} */
+  names() {
+    const waiting = this.attachments.waiting().filter(([, box]) => box.checked);
+    return [...this.attached().map((one) => one.file.name), ...waiting.map(([name]) => name)];
+  }
+
+  values() {
+    const texts = [...new FormData(this.form)].filter(
+      ([name, one]) => name !== "token" && typeof one === "string",
+    );
+    return /** @type {string[][]} */ ([...texts, ...this.names().map((name) => ["names", name])]);
+  }
+
+  unsentFiles() {
+    return this.attached().filter((one) => !this.files.includes(one.file.name));
+  }
+
+  isSafe() {
+    return this.saved === this.count || (this.isKept && !this.unsentFiles().length);
+  }
+
+  changed() {
+    if (this.isOver) return;
+    this.isDraft ||= this.words() !== this.untouched || this.attached().length > 0;
+    if (this.isDraft) {
+      this.inputs.stamp.value = `${this.tab}.${++this.count}`;
+      const place = this.form.dataset.editor + location.pathname;
+      this.isKept = keep(this.tab, { id: this.tab, place, time: Date.now(), values: this.values() });
+      this.timer ||= window.setTimeout(() => this.send(), PAUSE_MS);
+    }
+    this.show();
+  }
+
+  show() {
+    if (this.isPaused) return;
+    part(this.form, "footer [data-discard]").hidden = !this.isDraft;
+    if (this.saved < this.count && (this.trouble || pulse.isStopped)) {
+      const state = this.isSafe() ? "Draft in this browser" : "Not saved";
+      showState(state, `${this.trouble ?? ""} ${this.isSafe() ? "" : UNKEPT}`.trim());
+    } else if (this.saved < this.count || this.attachments.visual?.changedAt) showState("Saving…");
+    else showState(this.isDraft ? "Draft" : "", this.trouble);
+  }
+
+  // One request at a time. With nothing to save, it asks whether the page is still the same.
+  send() {
+    clearTimeout(this.timer);
+    this.timer = 0;
+    if (this.isPaused || pulse.isStopped) return;
+    this.sending ??= this.request()
+      .catch((error) => {
+        this.trouble = error instanceof TypeError ? "" : "pkn did not take the draft.";
+        return RETRY_MS;
+      })
+      .then((pause) => {
+        this.sending = null;
+        this.form.inert = Boolean(this.isOver);
+        if (pause || this.saved < this.count)
+          this.timer ||= window.setTimeout(() => this.send(), pause || PAUSE_MS);
+        this.show();
+      });
+    return this.sending;
+  }
+
+  /** @returns {Promise<number>} The pause before another request, if one is needed. */
+  async request(isLast = false) {
+    await Promise.all(this.attached().map((one) => one.copied));
+    const { count, form, inputs } = this;
+    const isCheck = count === this.saved && !isLast;
+    this.checked = pulse.changes;
+    const reply = await post("/drafts/save", [
+      ...this.values(),
+      ["home", form.dataset.editor ?? ""],
+      isCheck ? ["check", ""] : [isLast ? "last" : "save", "tab"],
+      ...(isCheck ? [] : this.unsentFiles()).flatMap(({ file, chosen }) => [
+        ["files", file],
+        ["chosen", chosen ? file.name : ""],
+      ]),
+    ]);
+    this.trouble = reply.message ?? (reply.waits ? WAITS : "");
+    if (reply.message) return RETRY_MS;
+    if (reply.address) return this.leave(reply.address, "replace");
+    if (reply.outdated && !this.isPaused) {
+      // The editor begins anew, so that neither its undo nor its steps have the erased words.
+      form.inert = true;
+      this.attachments.visual?.flush();
+      return this.request(true);
+    }
+    if (reply.start) inputs.start.value = reply.start;
+    if (!isCheck) this.note(count, reply);
+    return reply.waits ? RETRY_MS : 0;
+  }
+
+  /** @param {number} count @param {{ id: string, files: string[] }} reply */
+  note(count, { id, files }) {
+    const address = new URL(location.href);
+    const isParted = id !== this.inputs.draft.value;
+    // A reload opens the newest draft, unless the address names one.
+    if (isParted || (address.searchParams.get("draft") ?? id) !== id) {
+      address.searchParams.set("draft", id);
+      history.replaceState(null, "", address);
+    }
+    this.inputs.draft.value = id;
+    this.files = files;
+    // A draft that has parted from another tab's lacks the files.
+    if (!isParted) this.saved = count;
+    if (this.saved === this.count) keep(this.tab, null);
+  }
+
+  // The form goes on with the page's text, and its stored draft stays as it is.
+  setAside() {
+    this.inputs.draft.value = this.tab;
+    this.untouched = this.words("defaultValue");
+    this.isDraft = false;
+    this.files = [];
+  }
+
+  // A save that arrived after Done or Discard would bring the draft back.
+  async pause() {
+    this.isPaused = true;
+    await this.sending;
+  }
+
+  resume() {
+    this.isPaused = false;
+    this.show();
+    return this.send();
+  }
+
+  /** @param {string} address @param {"assign" | "replace"} how */
+  leave(address, how = "assign") {
+    this.isOver = this.isPaused = true;
+    keep(this.tab, null);
+    if (address) location[how](address);
+    return 0;
+  }
+}
+
+// A file that cannot be fetched keeps its checkbox, and is published from the daemon's copy.
+async function storedFile(/** @type {HTMLElement} */ { dataset: { stored = "", chosen } }) {
+  const answer = await fetch(stored).catch(() => null);
+  if (!answer?.ok) return null;
+  const blob = await answer.blob();
+  const name = new URL(answer.url).searchParams.get("name") ?? "";
+  return { id: newId(), chosen: chosen !== undefined, file: new File([blob], name, { type: blob.type }) };
 }

@@ -1,11 +1,13 @@
 // What scripts add to the editor. Without them its form still previews, attaches and publishes.
 import { Attachments } from "./attachments.js";
-import { autosave } from "./autosave.js";
+import { Autosave } from "./autosave.js";
+import { ending } from "./ending.js";
 import { formatting } from "./formatting.js";
 import { preview, warnings } from "./preview.js";
 import { readers } from "./readers.js";
 import { switching } from "./switching.js";
-import { composes, showState } from "./tools.js";
+import { Together } from "./together.js";
+import { composes } from "./tools.js";
 
 const form = document.querySelector("[data-editor]");
 const { text, title } = form.elements;
@@ -13,12 +15,17 @@ const attachments = new Attachments(text);
 
 text.setSelectionRange(text.value.length, text.value.length);
 formatting(text, form.querySelector("[role=toolbar]"));
-const restored = autosave(form, attachments);
+const autosave = new Autosave(form, attachments);
 preview(text, attachments);
 warnings(form, attachments);
 readers(form);
+let together = null;
+ending(form, autosave, () => together);
 // The visual editor shows the pictures of a draft, so it waits for them.
-restored.catch((error) => (reportError(error), "draft")).then((opening) => switching(form, attachments, opening));
+autosave.ready.catch(reportError).then(() => {
+  together = form.elements.head ? new Together(form, attachments, autosave) : null;
+  switching(form, attachments, together);
+});
 
 for (const button of form.querySelectorAll("[data-attach]")) button.addEventListener("click", () => attachments.input.click());
 title?.addEventListener("keydown", (event) => {
@@ -37,13 +44,3 @@ if (title && !CSS.supports("field-sizing", "content")) {
   for (const type of ["input", "switched"]) form.addEventListener(type, fit);
   addEventListener("resize", fit);
 }
-
-// A double click must not publish twice.
-const DOUBLE_CLICK_MS = 3000;
-let sent = -Infinity;
-form.addEventListener("submit", (event) => {
-  if (event.timeStamp - sent < DOUBLE_CLICK_MS) event.preventDefault();
-  if (event.defaultPrevented) return;
-  sent = event.timeStamp;
-  showState("Sending…");
-});

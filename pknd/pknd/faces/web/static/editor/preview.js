@@ -25,6 +25,7 @@ function fragmentOf(innerHTML, attachments) {
 
 function requestOf(form, attachments) {
   const body = new URLSearchParams([...new FormData(form)].filter(([, value]) => typeof value === "string"));
+  for (const name of ["start", "origin", "live"]) body.delete(name);
   body.set("attached", attachments.all.map(({ file }) => file.name).join("\n"));
   return body;
 }

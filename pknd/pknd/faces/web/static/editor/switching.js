@@ -1,11 +1,12 @@
 // The switch between the visual editor and Markdown.
 // The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
+import { hasStopped } from "../workplace/pulse.js";
 import { rendered } from "./preview.js";
-import { Together } from "./together.js";
 import { action, element, inCodeBlock, part, replace, showState } from "./tools.js";
 
 /** @import * as Built from "/static/built/editor.js" */
 /** @import { Attachments } from "./attachments.js" */
+/** @import { Together } from "./together.js" */
 /** @import { Form } from "./tools.js" */
 
 const CHOICE = "editor";
@@ -127,6 +128,8 @@ export class Visual {
       new Promise((done) => setTimeout(done, COMPARE_MS)),
     ]);
     this.isComparing = false;
+    // Done then waits for pkn, and compares again.
+    if (words === undefined && (await hasStopped())) return this.field.form?.requestSubmit();
     const advice = "would look different to readers. Change it, or switch to Markdown for a preview.";
     if (words === null) publish();
     else
@@ -182,12 +185,11 @@ function pasteAsMarkdown(field, module) {
   });
 }
 
-/** @param {Form} form @param {Attachments} attachments @param {string} opening */
-export async function switching(form, attachments, opening) {
+/** @param {Form} form @param {Attachments} attachments @param {Together | null} together */
+export async function switching(form, attachments, together) {
   const { text, title } = form.elements;
   const radios = [...document.querySelectorAll("input")].filter(({ name }) => name === "editor");
   const built = radios.length ? loadBuilt() : null;
-  const together = form.elements.live ? new Together(form, attachments, opening) : null;
   let visual = /** @type {Visual | null} */ (null);
   let entered = /** @type {Promise<unknown> | undefined} */ (undefined);
   built?.then((module) => pasteAsMarkdown(text, module)).catch(() => {});

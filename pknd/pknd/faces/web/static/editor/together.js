@@ -1,12 +1,12 @@
 // Writing together: the form's part. It connects the visual editor to the daemon's shared draft of a page.
 // A text that was written apart, in an earlier draft or as Markdown, stays apart until its writer brings it in.
 import { connect, daemonIsBack, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
-import { discard } from "./autosave.js";
-import { newId } from "./drafts.js";
+import { askAboutAbsent, difference } from "./absent.js";
 import { action, element, part, showState } from "./tools.js";
 
 /** @import * as Built from "/static/built/editor.js" */
 /** @import { Attachments } from "./attachments.js" */
+/** @import { Autosave } from "./autosave.js" */
 /** @import { Form } from "./tools.js" */
 /** @import { Visual } from "./switching.js" */
 
@@ -18,11 +18,9 @@ const ENDED = {
   reader: "You can no longer edit this page.",
   left: "You are no longer in this team.",
   trashed: "This page was moved to the trash.",
-  erased: "Words of this page were erased.",
-  discarded: "The shared draft was discarded.",
 };
 
-const TOGETHER = "One person’s Done publishes the words of all, also of those who have left.";
+const TOGETHER = "One person’s Done publishes the words of all who are here.";
 const APART = "In the visual editor you write together. Here your texts are merged afterwards.";
 const EXPOSING =
   "A hidden comment in this text looks like code, so you write alone. Done merges your text with the others’.";
@@ -35,13 +33,16 @@ export class Together {
   earlier = /** @type {Built.Earlier[]} */ ([]);
   agreed = new Set(); // the keys of earlier drafts that are being joined
   watching = /** @type {{ close(): void } | null} */ (null);
+  differences = new Map();
   trouble = "";
   shown = "";
   waiting = /** @type {(() => void) | null} */ (null); // for Done
 
-  // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
-  /** @param {Form} form @param {Attachments} attachments @param {string} opening */
-  constructor(form, attachments, opening) {
+  /** @param {Form} form @param {Attachments} attachments @param {Autosave} autosave */
+  constructor(form, attachments, autosave) {
+    // The form began with the "page", a "draft", or the page "apart" from a stored draft.
+    const { opening } = form.dataset;
+    this.autosave = autosave;
     this.form = form;
     this.attachments = attachments;
     this.opening = opening;
@@ -56,7 +57,7 @@ export class Together {
     this.leaving = part(form, "[data-leaving]");
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
     this.firstKey = this.note?.key;
-    this.isResumed = this.note?.ahead === false;
+    this.isResumed = this.note?.ahead === false && !this.note.gone;
     this.hadCompany = Boolean(this.note?.company);
     this.leaving.hidden = !this.hadCompany;
     // The text has changes that no shared draft has.
@@ -64,7 +65,6 @@ export class Together {
     this.isApart = this.isOwn || opening === "apart";
     this.known = this.words();
     form.addEventListener("input", (event) => this.typed(/** @type {Form} */ (event.target)), true);
-    form.addEventListener("discard", () => this.discard());
     if (!this.note) live.value = "";
     text.addEventListener("input", () => this.shareFiles());
   }
@@ -107,8 +107,13 @@ export class Together {
       failed: (error) => this.fail(error),
     });
     this.session = session;
-    this.connect(session, resolve, this.isOwn && Boolean(this.note?.company));
+    this.connect(session, resolve, this.isOwn && Boolean(this.met()?.company));
     return promise;
+  }
+
+  // The point at which the text met a shared draft whose steps are still there.
+  met() {
+    return this.note?.gone ? null : this.note;
   }
 
   // Tell whether the kept text came from another draft than the running one. That one may wait for a yes.
@@ -148,11 +153,16 @@ export class Together {
     if (event.type === "ended") {
       // A daemon that stops may be back soon.
       if (event.reason === "closed") return;
+      // Another tab of the user has discarded the draft.
+      if (event.reason === "discarded")
+        return this.autosave.leave(`${location.pathname}?draft=new`, "replace");
+      // The answer to the next save says what has happened to the page.
+      if (event.reason === "erased")
+        return this.stop("This page has changed. Your draft is brought up to it…");
       const why = ENDED[event.reason] ?? `You go on alone: ${event.message}.`;
-      const wasShared = this.session.isBound;
-      if (wasShared) this.keepOwn();
-      return this.stop(wasShared ? `${why} Your text stays in this tab.` : "");
+      return this.stop(this.hasJoined ? `${why} Your text stays in your draft.` : "");
     }
+    if (event.type === "draft" && this.session.wouldLose(event.held)) return this.loseSteps();
     if (event.type === "earlier") {
       this.earlier = event.drafts;
       for (const key of this.session.joining.keys())
@@ -175,6 +185,13 @@ export class Together {
     const { session, visual } = this;
     if (!session?.draft || !visual) return;
     const { text, base } = this.inputs;
+    if (this.isResumed && !session.hasMet(this.note)) {
+      if (!this.note.company) return this.loseSteps();
+      // The daemon offers its steps as an earlier draft.
+      this.autosave.setAside();
+      this.opening = "page";
+      this.form.querySelector("[data-resumed]")?.remove();
+    }
     if (this.isOwn) visual.flush();
     const isExposing =
       (!this.note && session.wouldExpose(base.value, text.defaultValue)) ||
@@ -188,6 +205,7 @@ export class Together {
       (this.isResumed ? [] : own).map((name) => [name, this.inputs[name].value]),
     );
     const hadBatches = session.draft.line.entries.length > 0 && !this.isOwn;
+    const wasOwn = this.isOwn;
     if (this.isOwn) {
       const read = () => {
         visual.flush();
@@ -197,13 +215,15 @@ export class Together {
         text.value = merged;
         visual.follow();
       };
-      await session.joinWith(read, load, base.value, this.note);
+      await session.joinWith(read, load, base.value, this.met());
     } else session.join(base.value, this.note);
     if (session !== this.session) return;
     this.isOwn = this.isResumed = false;
+    this.hasJoined = true;
     session.set(fields);
     this.follow();
     visual.flush();
+    if (wasOwn) this.attachments.changed();
     const differs = ["text", ...FIELDS].some(
       (name) => this.inputs[name].value !== this.inputs[name].defaultValue,
     );
@@ -248,55 +268,60 @@ export class Together {
       this.isOwn = true;
       this.isResumed = false;
       if (this.note) this.note.ahead = true;
+      if (this.differences.has("own")) {
+        clearTimeout(this.comparing);
+        this.comparing = window.setTimeout(() => {
+          this.differences.delete("own");
+          this.shown = "";
+          this.show();
+        }, RETRY_MS);
+      }
     }
-    const isAllShared =
-      this.session?.isBound &&
-      !this.note.ahead &&
-      !this.visual?.editor.binding.pieces.length &&
-      !this.attachments.all.length;
-    this.form.toggleAttribute("data-shared", Boolean(isAllShared && this.hadCompany));
     this.known = this.words();
     this.inputs.live.value = this.note ? JSON.stringify(this.note) : "";
   }
 
-  // Go on alone, with the text as it is.
-  leave() {
+  // Go on alone, with the text as it is. With `isAhead` it has a change that the shared draft lacks.
+  leave(isAhead = false) {
     const { session } = this;
-    if (session?.isBound) {
+    if (session && this.hasJoined) {
       this.visual?.flush();
-      this.attachments.changed();
-      this.isOwn = this.note.ahead;
-      if (this.note.company) this.note.since = session.draft?.textOf(session.draft.line.confirmed);
+      this.note = session.note(true);
+      this.note.company = this.hadCompany && this.note.count > 0;
+      this.isOwn = this.note.ahead ||= isAhead;
     }
+    const hadJoined = this.hasJoined;
+    this.hasJoined = false;
     this.session = null;
     this.earlier = [];
     this.agreed.clear();
     session?.leave();
     this.socket?.close();
+    if (hadJoined) this.attachments.changed();
     this.waiting?.();
     this.watch();
     this.show();
   }
 
-  // The shared draft is gone or lacks a change, so the form's own copy counts.
-  keepOwn() {
-    this.session?.leave();
-    this.isOwn = true;
-    if (this.note) this.note.ahead = true;
-    this.visual?.flush();
-    this.attachments.changed();
-  }
-
-  stop(/** @type {string} */ trouble) {
+  stop(/** @type {string} */ trouble, isAhead = false) {
     this.isApart = true;
     this.trouble = trouble;
-    this.leave();
+    this.leave(isAhead);
+  }
+
+  // The steps of the form's text are gone. It can join a shared draft only as a text.
+  loseSteps() {
+    this.stop("");
+    this.isOwn = true;
+    this.isResumed = false;
+    this.note.gone = true;
+    this.typed(this.form);
+    this.show();
   }
 
   fail(/** @type {unknown} */ error) {
     if (!(error instanceof RangeError)) reportError(error);
-    this.keepOwn();
-    this.stop(this.others.length ? UNSHARED : "");
+    this.stop(this.others.length ? UNSHARED : "", true);
   }
 
   watch() {
@@ -328,12 +353,31 @@ export class Together {
     this.show();
   }
 
-  discard() {
-    if (this.session?.isBound)
-      this.socket?.send(JSON.stringify({ type: "forget", key: this.session.draft?.key }));
-    else if (this.note)
-      this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
-    this.session = null;
+  // Resolves to whether the user's words have left the colleagues' editors too.
+  async discard() {
+    const { session } = this;
+    if (!session?.isBound) return false;
+    if (session.hasPeers) {
+      session.takeBack();
+      await new Promise((done) => {
+        this.waiting = () => done(null);
+        setTimeout(done, session.isSettled ? 0 : SETTLE_MS);
+      });
+      this.waiting = null;
+    } else this.socket?.send(JSON.stringify({ type: "forget", key: session.draft?.key }));
+    const isUndone = session.hasPeers && session.isSettled;
+    this.stop("You have left the shared draft.");
+    return isUndone;
+  }
+
+  // Each is made once, since every move of a cursor shows the notices again.
+  /** @param {string} key @param {() => string[]} texts */
+  differenceOf(key, texts) {
+    if (!this.differences.has(key)) {
+      const [before, after] = texts();
+      this.differences.set(key, difference(before, after));
+    }
+    return this.differences.get(key);
   }
 
   show() {
@@ -348,31 +392,34 @@ export class Together {
     else if (others.length && this.session) say([who, TOGETHER]);
     else if (others.length && !this.attachments.visual) say([who, APART]);
     else if (others.length && this.isOwn) {
-      const later = element("a", { href: `${location.pathname}?draft=${newId()}` }, "Join without it");
+      const later = element("a", { href: `${location.pathname}?draft=new` }, "Join without it");
       say(
         [who, "Only you see your draft. Shall it join the shared text?"],
         action("Add my draft", () => this.bringOwn()),
         later,
       );
+      const { text } = this.inputs;
+      lines.push(this.differenceOf("own", () => [text.defaultValue, text.value]));
     }
     for (const one of this.earlier.filter(({ ask, key }) => ask && !this.agreed.has(key))) {
       const time = new Date(one.time).toLocaleString("en-GB", { dateStyle: "long", timeStyle: "short" });
       const forget = () => this.socket?.send(JSON.stringify({ type: "forget", key: one.key }));
+      const writers = one.writers.length ? `, with unpublished words of ${one.writers.join(", ")}` : "";
       say(
-        [`You have an earlier draft of ${time}. Shall it join this text?`],
+        [`You have an earlier draft of ${time}${writers}. Shall it join this text?`],
         action("Add my draft", () => this.bringIn(one)),
         action("Discard it", forget),
       );
+      lines.push(this.differenceOf(one.key, () => this.session?.textsOf(one) ?? []));
     }
     if (this.session?.isBound) {
       // The form's own words on its draft are true only of a text that nobody else is writing.
       if (others.length || !this.isUnpublished) kept.querySelector("[data-resumed]")?.remove();
       if (others.length) this.isUnpublished = false;
       if (this.isUnpublished && this.opening === "page") {
-        say(
-          ["This draft has changes that are not published."],
-          action("Discard it", () => discard(form)),
-        );
+        const discard = action("Discard it", null);
+        discard.dataset.discard = "";
+        say(["This draft has changes that are not published."], discard);
       }
     }
     if (this.session && this.isBehind)
@@ -414,7 +461,7 @@ export class Together {
 
   // Tell whether Done has to return to the shared draft first. An ordinary merge would double the words that both have.
   returns() {
-    if (this.session || this.trouble || this.hasReturned || !this.note?.company) return false;
+    if (this.session || this.trouble || this.hasReturned || !this.met()?.company) return false;
     this.isApart = false;
     showState("Sending…");
     this.hasReturned = true;
@@ -428,6 +475,7 @@ export class Together {
     if (!session?.isBound || !session.draft || !this.visual) return true;
     const { editor } = this.visual;
     editor.binding.release(editor.view.state.doc);
+    if (this.asksAboutAbsent(session)) return false;
     const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
     if (this.isPrepared || (session.isSettled && !hasFiles)) {
       // Without a number for each batch, the text is merged as if it was written apart.
@@ -437,6 +485,42 @@ export class Together {
     }
     if (!this.waiting) this.prepare();
     return false;
+  }
+
+  // Their writers may have discarded these words on their own machines.
+  asksAboutAbsent(/** @type {Built.Session} */ session) {
+    const absent = session.typists.filter((one) => one.absent && !this.agreed.has(one.tab));
+    if (!absent.length) return false;
+    const [without, all] = [session.without(absent), session.without([])].map(
+      ({ title, tags, text }) => `${title}\n${tags}\n${text}`,
+    );
+    if (without === all) return false;
+    const names = new Intl.ListFormat("en-GB").format(new Set(absent.map((one) => one.name)));
+    this.autosave.show();
+    askAboutAbsent(this.form, names, difference(without, all))
+      .then(async (isWanted) => {
+        for (const one of isWanted ? absent : []) this.agreed.add(one.tab);
+        if (!isWanted) await this.leaveWithout(session, absent);
+        this.form.requestSubmit();
+      })
+      .catch(() => this.attachments.say("Nothing was published. Press Done again."));
+    return true;
+  }
+
+  // The version must not count as having their batches, or their own drafts would end.
+  /** @param {Built.Session} session @param {Built.Session["typists"]} absent */
+  async leaveWithout(session, absent) {
+    this.visual?.flush();
+    const [wanted, { clock }, mine] = [session.without(absent), session.note(), this.inputs.text.value];
+    const { text } = await this.post("merge", { mine, since: mine, theirs: wanted.text });
+    this.loseSteps();
+    for (const { tab, after } of absent) {
+      if (after) clock[tab] = after;
+      else delete clock[tab];
+    }
+    Object.assign(this.note, { clock, since: wanted.text, company: true });
+    for (const [name, value] of Object.entries({ ...wanted, text })) this.inputs[name].value = value;
+    this.attachments.changed();
   }
 
   async prepare() {

@@ -11,6 +11,8 @@ export function element(tag, properties, ...children) {
 /** @type {(parent: ParentNode, selector: string) => HTMLElement} Find an element that the template always has. */
 export const part = (parent, selector) => parent.querySelector(selector);
 
+export const newId = () => crypto.getRandomValues(new Uint32Array(2)).join("");
+
 export const action = (words, onclick) => element("button", { type: "button", className: "button plain", onclick }, words);
 
 // Say in the top bar whether the draft is saved. Screen readers speak each change.

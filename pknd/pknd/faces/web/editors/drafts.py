@@ -1,0 +1,120 @@
+"""Drafts: their list, and the routes by which editors save and discard them."""
+
+from __future__ import annotations
+
+import asyncio
+import mimetypes
+from dataclasses import replace
+
+from aiohttp import web
+
+from pkn_protocol.records.ids import cid_text, did_key
+from pknd.base.errors import DomainError
+from pknd.faces.control.replies import explained
+from pknd.faces.web.common.words import sentence
+from pknd.faces.web.editors.draft_forms import NEW, after_its_page, changes_in, happened
+from pknd.faces.web.editors.editor import Sheet, leave
+from pknd.faces.web.face import FACE, field, own_address
+from pknd.faces.web.pages.differences import places
+from pknd.library.drafts.listing import difference
+from pknd.library.drafts.rebasing import Fate
+from pknd.storage.store.private_drafts import DraftFile, base_text
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/drafts", _list),
+        web.get("/drafts/file", _file),
+        web.post("/drafts/save", _save),
+        web.post("/drafts/discard", _discard),
+        web.post("/drafts/difference", _difference),
+    ]
+
+
+async def _list(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    found = (await face.services.drafts.listed()).drafts
+    drafts = [(one, happened(one.cause), await changes_in(one)) for one in found]
+    return face.render(request, "drafts.html", drafts=drafts)
+
+
+async def _file(request: web.Request) -> web.StreamResponse:
+    name = request.query.get("name", "")
+    if (data := await request.app[FACE].services.drafts.file(request.query.get("draft", ""), name)) is None:
+        raise web.HTTPNotFound
+    headers = {"Content-Disposition": "attachment", "Content-Security-Policy": "default-src 'none'; sandbox"}
+    return web.Response(body=data, content_type=mimetypes.guess_type(name)[0], headers=headers)
+
+
+async def _save(request: web.Request) -> web.StreamResponse:
+    try:
+        return web.json_response(await _saved(request))
+    except (DomainError, OSError) as error:
+        return web.json_response({"message": sentence(explained(error, request).message)})
+
+
+async def _saved(request: web.Request) -> dict[str, object]:
+    """Store a tab's draft, or with `check` only look at its page.
+
+    An `outdated` tab stops the typing, sends its text once more as `last`, and is told its next `address`.
+    """
+    face = request.app[FACE]
+    sheet, drafts = Sheet(face, await face.form(request)), face.services.drafts
+    values, form = sheet.values, sheet.form
+    # Two homes may use one port in turn.
+    if not values.get("home", "").startswith(did_key(face.services.people.view.me)):
+        return {"message": "Another person's pkn answers at this address."}
+    if (time := values.get("time", "")[:16]).isdecimal():
+        form = replace(form, draft=replace(form.draft, time=min(int(time), face.now())))
+    if "check" in values:
+        outcome = await drafts.check(form)
+    else:
+        names, chosen = (list(map(str, sheet.fields.getall(one, []))) for one in ("names", "chosen"))
+        files = {
+            DraftFile(one.filename, 0, one.filename in chosen): await asyncio.to_thread(one.file.read)
+            for one in sheet.fields.getall("files", [])
+            if isinstance(one, web.FileField)
+        }
+        outcome = await drafts.save(form, names, files)
+    draft, is_outdated = outcome.draft, outcome.fate in (Fate.MERGED, Fate.ENDED)
+    start = "" if outcome.start is None or outcome.start == form.draft.base else base_text(outcome.start)
+    reply: dict[str, object] = {"id": draft.id, "start": start, "outdated": is_outdated}
+    reply |= {
+        "waits": outcome.fate is Fate.WAITS,
+        "files": [one.name for one in await drafts.files(draft.id)],
+    }
+    if is_outdated and "last" in values:
+        if outcome.fate is Fate.ENDED:
+            address, said = await after_its_page(face, outcome)
+        else:
+            editor = "suggest" if draft.place == "suggest" else "edit"
+            place = f"/items/{cid_text(draft.base.item)}/{editor}" if draft.base else "/write"
+            address, said = f"{place}?draft={draft.id}", [happened(draft.cause)] * outcome.is_spent
+        if values["last"] == "tab":
+            face.saved(request, address, said)
+        reply["address"] = address
+    return reply
+
+
+async def _discard(request: web.Request) -> web.StreamResponse:
+    """Discard a draft from the list, or with its whole form from the editor."""
+    face = request.app[FACE]
+    sheet = Sheet(face, await face.form(request))
+    form = sheet.form if "text" in sheet.fields else None
+    draft = await face.services.drafts.discard(sheet.values["draft"], form)
+    said, address = ["The draft is discarded."], "/drafts"
+    if draft.shared and "undone" not in sheet.values:
+        said.append("Colleagues who wrote with you may have a copy. Their Done asks about your words.")
+    if form is not None:
+        editor = "suggest" if form.draft.place == "suggest" else "edit"
+        address = f"/items/{draft.item}/{editor}" if draft.item else own_address(form.draft.place) or "/write"
+        address += f"{'&' if '?' in address else '?'}draft={NEW}"
+    return leave(request, address, said)
+
+
+async def _difference(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    texts = field(fields, "before"), field(fields, "after")
+    changes = await asyncio.to_thread(lambda: list(places(difference(*texts))))
+    return web.json_response(face.text(request, "editor/changes.html", changes=changes))

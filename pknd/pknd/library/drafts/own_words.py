@@ -1,0 +1,82 @@
+"""The user's own words in a draft that must go become a private note (SPEC, Pages, Kept words)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+
+from pkn_protocol.live.batches import Batch, joined
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import ENDED_MOVED, Record
+from pknd.base import log
+from pknd.library.deleting.kept_drafts import kept_typing
+from pknd.library.live.page import Page, remaining_text
+from pknd.library.live.stored import load_drafts
+from pknd.library.live.typed import typed_text
+from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.environment import Environment
+from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.records.audience_changes import later_items
+from pknd.storage.store.records.kept_copies import first_copy, note_copy
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.states import state_of
+
+
+async def keep_words(
+    env: Environment,
+    publisher: Publisher,
+    item: Cid,
+    passages: Sequence[str],
+    delete: Callable[[sqlite3.Connection], None],
+) -> Cid | None:
+    """Write the note, and `delete` the draft in the same transaction. Return the note, if there is one."""
+    made: list[Made] = []
+    note, copy, order = await env.store.read(lambda db: _plan(db, env, item, passages))
+    eraser = env.keys.author if order is None else order.author
+    has_moved = order is not None and order.extra.get("ended") == ENDED_MOVED
+    if note is not None and copy is None:
+        made = await asyncio.to_thread(publisher.make_all, [note], {PRIVATE: await publisher.epoch(PRIVATE)})
+
+    def finish(db: sqlite3.Connection) -> None:
+        for one in made:
+            note_copy(db, one.record.id, one.draft.handle or b"", one.draft.captured.title, eraser, has_moved)
+        delete(db)
+        erasure_needed(db)
+
+    await (publisher.write(made, along=finish) if made else env.store.write(finish))
+    log.event("draft.erased", item=cid_text(item))
+    return made[0].record.id if made else copy
+
+
+def _plan(
+    db: sqlite3.Connection, env: Environment, item: Cid, passages: Sequence[str]
+) -> tuple[Draft | None, Cid | None, Record | None]:
+    query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
+    order = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
+    states = [state_of(db, one) for one in (*later_items(db, item), item)]
+    title = next((one.wording.title for one in states if one.heads and not one.ended), None)
+    # An admin who erases a whole page here means its draft too.
+    is_meant = title is None and order is not None and (order.kind, order.by) == (DROP, env.keys.device)
+    if is_meant or not passages:
+        return None, None, order
+    note = kept_typing(item, title, passages)
+    return note, first_copy(db, note.handle or b"", note.captured.title), order
+
+
+def typed_in_trees(db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]) -> list[str]:
+    """Read from the steps of stored trees the user's typing that no tab has saved as text."""
+    me, item = env.keys.author, page.state.item
+    remaining = "\n".join(remaining_text(db, env.store.files, one) for one in (*later_items(db, item), item))
+    passages: list[str] = []
+    for draft in (one for one in load_drafts(db, item) if one.number in numbers):
+        published = joined((page.published, draft.published))
+
+        def is_wanted(batch: Batch, published: dict[bytes, int] = published) -> bool:
+            return batch.author == me and not batch.is_in(published)
+
+        for tip in filter(None, (draft.tree.head, draft.tree.loose())):
+            passages += typed_text(draft.tree, tip, is_wanted, remaining)
+    return list(dict.fromkeys(passages))
