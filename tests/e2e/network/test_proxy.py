@@ -60,7 +60,8 @@ class Proxy:
 @pytest.fixture(autouse=True)
 def dns(monkeypatch):
     """The answers to the next lookups of names. No question leaves this machine."""
-    answers, real = [], socket.getaddrinfo
+    answers: list[str | None] = []
+    real = socket.getaddrinfo
 
     def look_up(host, *more, **named):
         if host != "127.0.0.1" and not (host := answers and answers.pop(0)):

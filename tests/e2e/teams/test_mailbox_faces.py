@@ -7,10 +7,13 @@ from contextlib import closing
 import pytest
 from playwright.sync_api import expect
 
+from tests.support.apart import Apart, awake
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import running
+from tests.support.harness import Node, running
+from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode, settle
+from tests.support.page import browser_of
 from tests.support.storages import PASSWORD, USER, rclone_webdav
 from tests.support.writing import team_page
 
@@ -80,7 +83,10 @@ def test_members_are_asked_for_the_place_and_a_removal_is_pending(people, drive,
     assert "take away their access to the storage too" in anna.run("team", "remove", "aero", "Chiara").stderr
     settle(ROUND_SECONDS)
     assert "the removal of Chiara is pending" in anna.run("team", "show", "aero").stderr
+    anna.publish("# Tail", "--to", "aero")
     assert anna.pkn("team", "mailbox", "aero", "--end")["hint"] is None
+    settle(ROUND_SECONDS)
+    assert "1 page for aero: on this computer only" in anna.run("status").stderr
 
 
 @pytest.mark.needs("rclone")
@@ -137,3 +143,38 @@ def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
         expect(page.locator("main")).to_contain_text("You get in when an admin's computer is next on.")
     hand_over(bruno, anna)
     assert [member["name"] for member in anna.pkn("team", "show", "aero")["members"]] == ["Bruno"]
+
+
+async def test_the_first_visit_asks_a_guest_for_the_place(tmp_path):
+    team = Apart(tmp_path, "Anna")
+    await team.found()
+    async with awake(Inside("Bruno", tmp_path)) as daemon, browser_of(daemon) as browser:
+        assert "Shared folder" in (await browser.send("/welcome", name="Bruno", link=team.link))[1]
+        assert "within reach" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
+
+
+@pytest.mark.needs("chromium")
+def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromium):
+    with running(lost := InsideNode("Anna", tmp_path)):
+        lost.pkn("team", "new", "aero")
+        lost.pkn("team", "mailbox", "aero", str(drive))
+        lost.publish("# Wings", "--to", "aero")
+        words = lost.pkn("identity", "recovery-words")["words"]
+    anna = Node("Anna", tmp_path / "new")
+    anna.home.parent.mkdir()
+    try:
+        started = anna.run("up", "--recover", "--listen", "127.0.0.1:0", "--no-mdns", text=words)
+        assert "team mailbox NAME PLACE" in started.stderr
+        assert "in no team" in anna.run("team", "mailbox", "areo", str(drive)).stderr
+        with closing(Visit(chromium, anna)) as visit:
+            page = visit.page
+            page.get_by_role("link", name="Start or join a team").first.click()
+            page.get_by_text("Get a team back").click()
+            page.get_by_role("link", name="bring it back from its mailbox").click()
+            page.get_by_label("s name").fill("aero")
+            page.get_by_label("Shared folder").fill(str(drive))
+            page.get_by_role("button", name="Bring it back").click()
+            expect(page.locator("main")).to_contain_text("Wings")
+        assert anna.pkn("status")["undelivered"] == []
+    finally:
+        anna.run("down")

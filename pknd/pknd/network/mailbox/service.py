@@ -31,6 +31,7 @@ from pknd.social.circles.team_membership import conflict
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called, find_circle
 from pknd.storage.keys.logins import Login, keep_login, read_login
+from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 
@@ -173,7 +174,14 @@ class MailboxService:
             task.cancel()
             await asyncio.wait([task])
         await box.close()
-        await self._env.store.write(lambda db: remove_mailbox(db, box.saved.number))
+        carried = list(filter(box.carries, self._people.view.circles))
+
+        def forget(db: sqlite3.Connection) -> None:
+            remove_mailbox(db, box.saved.number)
+            for circle in carried:
+                note_posted(db, undelivered_ids(db, circle), is_posted=False)
+
+        await self._env.store.write(forget)
         if all(one.saved.address != box.saved.address for one in self.boxes):
             await asyncio.to_thread(keep_login, self._around.keys_folder, box.saved.address, None)
         if not self.boxes:

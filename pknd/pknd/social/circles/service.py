@@ -14,6 +14,7 @@ from pkn_protocol.records.rosters import (
     MOST_MEMBERS,
     named_circle,
 )
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.circles.arguments import checked_member_name, checked_name, found_people
@@ -31,6 +32,7 @@ from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circles import choose_circle, rostered_circles
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
+from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import known_circle
 
@@ -169,8 +171,14 @@ class NamedCircles(SectionCommands, Participation):
         if circle.id in view.teams and view.teams[circle.id].mailbox:
             said.append("take away their access to the storage too, or they can delete the mailbox's files")
         if is_alone and not circle.people.isdisjoint(people):
+            posted = {mailbox.circle for mailbox in await env.store.read(saved_mailboxes)}
+            way = (
+                " through the mailbox"
+                if (followed_team(circle) or circle.id) in posted
+                else ": keep this machine running"
+            )
             said.append(
-                "no member is connected, so the removal still has to travel: keep this machine running;"
+                f"no member is connected, so the removal still has to travel{way};"
                 f" members write for {view.listed(people)} until they hear of it"
             )
         old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
