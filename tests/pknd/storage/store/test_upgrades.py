@@ -71,7 +71,7 @@ def test_an_upgraded_home_equals_a_fresh_one_with_its_records(tmp_path: Path, sc
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("schema", [pytest.param(1, marks=pytest.mark.long), 20, 33, 44])
+@pytest.mark.parametrize("schema", [*(pytest.param(old, marks=pytest.mark.long) for old in (1, 20)), 33, 44])
 def test_kills_in_both_parts_of_an_upgrade_change_nothing(tmp_path: Path, schema: int) -> None:
     home = homes_of(schema, tmp_path)[-1]
     twin = shutil.copytree(home, tmp_path / "twin")
