@@ -1,0 +1,458 @@
+"""Machines that run the real rules of a mailbox. Encryption and the store are symbolic.
+
+Each machine has its own copy of the storage. Uploads, downloads and deletions arrive late and in any order.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from itertools import count
+from typing import Any, NamedTuple
+
+from pkn_protocol.mailbox import reading, receipts, writing
+from pkn_protocol.mailbox.bodies import Knock, Message
+from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, Contents, Entry, Status
+from pkn_protocol.mailbox.files import Cover, Kind, Lock
+from pkn_protocol.mailbox.shelf import Holding, Shelf, Standpoint
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.teams.changes import Act, Add, Change, Key, Lost, Remove
+from pkn_protocol.teams.disputes import disputed_causes, is_witness, judge
+from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.teams.sections import due_people, removals_by
+from pkn_protocol.teams.team import Team
+
+TEAM, SECTION = CIRCLES = "team", "section"
+Devices = frozenset[tuple[AuthorId, DeviceId]]
+
+
+class Record(NamedTuple):
+    """An epoch's tag and secret are the id of its change."""
+
+    id: Cid
+    author: AuthorId
+    epoch: Cid
+    erases: Cid | None = None
+    parts: tuple[str, ...] | None = None
+    is_forged: bool = False
+
+
+@dataclass(eq=False)
+class File:
+    """`log` is a letter's content. Of other files only the checks read it."""
+
+    name: str
+    kind: Kind
+    cover: Cover
+    log: ChangeLog
+    slots: Mapping[bytes, Sequence[bytes]] = field(default_factory=dict)
+    devices: Devices = frozenset()
+    needs: tuple[bytes, ...] = ()
+    records: Sequence[Record] = ()
+    gone: Mapping[Cid, Cid] = field(default_factory=dict)
+    message: Message | None = None
+
+    def __post_init__(self) -> None:
+        self.lock = Lock.of(self.name.encode(), (self.cover.secret, *self.needs))
+
+
+class Opened(NamedTuple):
+    entry: Entry
+    cover: Cover
+    changes: Sequence[Change]
+    file: File
+
+
+@dataclass
+class Home:
+    """All that a backup has."""
+
+    logs: dict[str, ChangeLog]
+    devices: Devices
+    keys: frozenset[Cid] = frozenset()
+    records: dict[Cid, Record] = field(default_factory=dict)
+    parts: frozenset[str] = frozenset()
+    arrivals: dict[Cid, int] = field(default_factory=dict)
+    catalogue: Catalogue = field(default_factory=Catalogue)
+
+    def copy(self) -> Home:
+        catalogue = Catalogue(self.catalogue.entries.values())
+        return Home(
+            {**self.logs}, self.devices, self.keys, {**self.records}, self.parts, {**self.arrivals}, catalogue
+        )
+
+
+@lru_cache(maxsize=256)
+def team_of(log: ChangeLog, keys: frozenset[Cid] = frozenset()) -> Team:
+    return Team(log, {one: one for one in sorted(keys) if one in log})
+
+
+class Cloud:
+    def __init__(self, seed: int) -> None:
+        self.chance, self._numbers, self.now = random.Random(seed), count(1), 10**12
+        self.files: dict[str, File] = {}
+        self.listed: set[str] = set()
+        self.damaged: set[str] = set()
+        self.machines: list[Machine] = []
+        self.requests = 0
+
+    def new_id(self) -> Any:
+        return b"%06d" % next(self._numbers)
+
+    def new_name(self, kind: Kind) -> str:
+        return f"{kind}-{self.chance.getrandbits(128):032x}.pkn"
+
+
+class Machine:
+    def __init__(
+        self, cloud: Cloud, person: bytes, *, has_words: bool = False, has_mailbox: bool = True
+    ) -> None:
+        self.cloud, self.me, self.device = cloud, AuthorId(person), DeviceId(person + b"/" + cloud.new_id())
+        self.has_words, self.has_mailbox = has_words, has_mailbox
+        self.home = Home({one: ChangeLog(one) for one in CIRCLES}, frozenset({(self.me, self.device)}))
+        self.skew = cloud.chance.choice((0, 0, 0, -10_800_000, 10_800_000))
+        self.link: bytes | None = None
+        self.has_left = self.waits = False
+        self.delivered: set[Cid] = set()
+        self.ever_held: set[Cid] = set()
+        self._folder: set[str] = set()
+        self._queue: list[tuple[bool, str]] = []
+        self._turn = writing.Turn()
+        self._idle: object = None
+        cloud.machines.append(self)
+
+    # What a daemon does without a mailbox
+
+    @property
+    def now(self) -> int:
+        return self.cloud.now + self.skew
+
+    def team(self, circle: str = TEAM) -> Team:
+        return team_of(self.home.logs[circle], self.home.keys)
+
+    def teams(self) -> list[Team]:
+        return [self.team(one) for one in CIRCLES if self.home.logs[one].changes]
+
+    def membership(self, circle: str = TEAM) -> Standpoint:
+        team, outer = self.team(circle), self.team()
+        due = due_people(team, outer) if circle == SECTION else ()
+        return Standpoint(
+            team,
+            self.me,
+            self.device,
+            self.now,
+            due=due,
+            removed=outer.log.lost,
+            takes_part=not self.has_left,
+        )
+
+    def may_write(self, circle: str = TEAM) -> bool:
+        return (here := self.membership(circle)).is_member and here.takes_part and not here.due
+
+    def sign(self, *acts: Act, circle: str = TEAM) -> None:
+        for act in acts:
+            log = self.home.logs[circle]
+            seats = sorted(log.seats(self.me), key=lambda seat: not seat[1].admin)
+            seat, heads = seats[0][0].id if seats else None, tuple(sorted(log.heads))
+            made = Change(self.cloud.new_id(), circle, self.me, self.device, self.now, heads, seat, act, b"")
+            self._extend(circle, [made])
+            assert made.id in self.home.logs[circle]
+            self.home.keys |= {made.id} if isinstance(act, Key) else set()
+
+    def ensure_key(self, circle: str) -> Cid:
+        losses = [
+            act for _, act in self.team().log.acts(Lost) if act.device not in self.team(circle).log.lost
+        ]
+        if losses or self.team(circle).writing_tag is None:
+            self.sign(*losses, Key(b""), circle=circle)
+        return Cid(self.team(circle).writing_tag or b"")
+
+    def write(self, circle: str, *, erases: Cid | None = None, is_large: bool = False) -> None:
+        parts = (self.cloud.new_name(Kind.PART), self.cloud.new_name(Kind.PART)) if is_large else None
+        self.home.parts |= set(parts or ())
+        self._take([Record(self.cloud.new_id(), self.me, self.ensure_key(circle), erases, parts)])
+
+    def erasures(self) -> dict[Cid, Cid]:
+        return {one.erases: one.epoch for one in self.home.records.values() if one.erases}
+
+    def meet(self, other: Machine) -> None:
+        for circle in CIRCLES:
+            for giver, taker in ((self, other), (other, self)):
+                here, log = giver.membership(circle), giver.home.logs[circle]
+                tells = here.is_member or disputed_causes(log, giver.me)
+                if tells and not here.is_removed(taker.me, taker.device) and taker.me not in here.due:
+                    keys = here.team.readable_by(taker.me) if here.is_member else ()
+                    changes, cover = log.between((), log.heads_for(taker.me)), here.make_cover()
+                    taker._hear(taker.home.logs[circle], cover, changes, keys, giver.home.devices)
+            if all(a.membership(circle).counts(b.me, b.device) for a in (self, other) for b in (self, other)):
+                for giver, taker in ((self, other), (other, self)):
+                    taker._take(
+                        one
+                        for one in list(giver.home.records.values())
+                        if one.epoch in giver.home.logs[circle]
+                    )
+                    taker.home.parts |= giver.home.parts
+
+    def _extend(self, circle: str, changes: Sequence[Change]) -> None:
+        self.home.logs[circle] = self.home.logs[circle].extended(changes)
+        self.home.arrivals = {one.id: self.now for one in changes} | self.home.arrivals
+
+    def _hear(
+        self,
+        held: ChangeLog,
+        sender: Cover,
+        changes: Sequence[Change],
+        keys: Iterable[bytes],
+        devices: Devices,
+    ) -> None:
+        author, device, circle, home = sender.author, sender.device, held.circle, self.home
+        if (new := [one for one in changes if one.id not in held]) and author not in self.membership(
+            circle
+        ).due:
+            witness = is_witness(held, author, home.arrivals, self.now)
+            log = (
+                held.extended(new)
+                if author == self.me
+                else judge(held, new, author, device, is_witness=witness).log
+            )
+            if (author, device) not in log.lost | self.team().log.lost and log.all_seats(self.me):
+                self._extend(circle, log.changes[len(held.changes) :])
+        if self.membership(circle).counts(author, device):
+            home.keys |= {Cid(one) for one in keys if one in home.logs[circle]}
+            home.devices |= devices
+
+    def _take(self, records: Iterable[Record]) -> None:
+        self.home.records |= {one.id: one for one in records if one.epoch in self.home.keys}
+        self.ever_held.update(self.home.records)
+        for one in self.erasures():
+            self.home.records.pop(one, None)
+
+    # The sync client
+
+    def sync(self, share: float = 1) -> None:
+        cloud, queue, self._queue = self.cloud, self._queue, []
+        for is_put, name in queue:
+            if cloud.chance.random() >= share or (True, name) in self._queue:
+                self._queue.append((is_put, name))
+            else:
+                (cloud.listed.add if is_put else cloud.listed.discard)(name)
+        differing = (self._folder ^ cloud.listed) - {name for _, name in self._queue}
+        self._folder ^= {one for one in sorted(differing) if cloud.chance.random() < share}
+
+    def put(self, kind: Kind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> None:
+        file = File(name or self.cloud.new_name(kind), kind, cover, log, **fields)
+        self.cloud.files[file.name] = file
+        self._request(file.name, is_put=True)
+        entry = Entry(file.name, kind, 1, self.now, Status.OPEN, is_taken=True, message=file.message)
+        self.home.catalogue.put(replace(entry, cover=None if name else cover, contents=_contents(file)))
+
+    def _request(self, name: str, *, is_put: bool) -> None:
+        (self._folder.add if is_put else self._folder.discard)(name)
+        self._queue.append((is_put, name))
+        self.cloud.requests += 1
+
+    # A round, in the daemon's order
+
+    def round(self) -> None:
+        home = self.home
+        state = (
+            *home.logs.values(),
+            home.keys,
+            home.devices,
+            home.parts,
+            *home.records,
+            self.has_left,
+            self.now // HOUR_MS,
+        )
+        home.catalogue.changed.clear()
+        home.catalogue.note_listing(dict.fromkeys(self._folder, 1), self.now)
+        if not home.catalogue.changed and not self.waits and state == self._idle:
+            return
+        self.waits = not self._read_letters() or self._work()
+        self.waits |= any(one.missing_since or one.failed for one in self._entries()) and self.may_write()
+        self._idle = None if home.catalogue.changed else state
+
+    def shelf(self, circle: str = TEAM) -> Shelf:
+        return Shelf(self._standpoint(circle), self.home.catalogue.entries)
+
+    def _entries(self) -> Iterable[Entry]:
+        return self.home.catalogue.entries.values()
+
+    def _standpoint(self, circle: str) -> Standpoint:
+        home, here = self.home, self.membership(circle)
+        devices: dict[AuthorId, list[DeviceId]] = {}
+        for person, device in home.devices:
+            devices.setdefault(person, []).append(device)
+        held = {
+            one.id: Holding(
+                one.epoch,
+                1,
+                one.author == self.me,
+                home.parts.issuperset(one.parts) if one.parts else None,
+                one.parts,
+            )
+            for one in home.records.values()
+            if one.epoch in here.team.epochs
+        }
+        basis = repr((len(here.team.log.changes), len(home.keys), len(self.erasures()))).encode()
+        return replace(
+            here,
+            held=held,
+            devices=devices,
+            arrivals=home.arrivals,
+            basis=basis,
+            is_leaving=self.has_left and circle == TEAM,
+        )
+
+    def _fetch(self, entry: Entry, covers: set[bytes]) -> tuple[Entry, File] | None:
+        """Open a file as far as this machine's keys allow."""
+        file = self.cloud.files[entry.name]
+        self.cloud.requests += 1
+        if entry.name in self.cloud.damaged:
+            self.home.catalogue.put(entry.as_damaged(self.now))
+            return None
+        has_cover = file.cover.secret in covers or self._slot(file) is not None
+        opens = (
+            self._slot(file) is not None
+            if entry.kind in reading.LETTERS
+            else has_cover and self.home.keys.issuperset(file.needs)
+        )
+        status, cover = Status.OPEN if opens else Status.LOCKED, file.cover if has_cover else None
+        entry = replace(
+            entry, status=status, lock=file.lock, cover=cover, message=file.message if opens else None
+        )
+        self.home.catalogue.put(entry)
+        return (entry, file) if opens else None
+
+    def _slot(self, file: File) -> Sequence[bytes] | None:
+        return file.slots.get(self.device, file.slots.get(self.me) if self.has_words else None)
+
+    def _read_letters(self) -> bool:
+        while True:
+            teams = self.teams()
+            covers, basis = reading.cover_secrets(teams), reading.letter_basis(teams)
+            due = reading.unopened(self._entries(), reading.LETTERS, covers, (), self.now)
+            due += reading.letters_to_judge(self._entries(), teams, self.now)
+            fetched = filter(None, [self._fetch(one, covers) for one in due])
+            if not (
+                letters := [Opened(entry, file.cover, file.log.changes, file) for entry, file in fetched]
+            ):
+                return True
+            for circle in CIRCLES:
+                is_known = circle == TEAM or self.home.logs[circle].changes
+                some = [
+                    one
+                    for one in letters
+                    if one.file.log.circle == circle and (is_known or one.cover.author in self.team().people)
+                ]
+                hearing = reading.order_letters(self.home.logs[circle], some, self.now)
+                if hearing.waits_until:
+                    return False
+                for group in hearing.groups:
+                    held = self.home.logs[circle]
+                    for one in group:
+                        self._hear(held, one.cover, one.changes, self._slot(one.file) or (), one.file.devices)
+            for one in letters:
+                is_taken = reading.has_given_all(
+                    self.membership(one.file.log.circle), one.cover, self._slot(one.file) or ()
+                )
+                self.home.devices |= one.file.devices if is_taken else set()
+                self.home.catalogue.put(replace(one.entry, basis=basis, is_taken=is_taken))
+
+    def _work(self) -> bool:
+        if not self.team().log.changes:
+            if self.link and not receipts.own_knocks(self._entries(), self.link, self.device):
+                cover = Cover(self.link, self.me, self.device, self.now)
+                self.put(Kind.KNOCK, cover, self.team().log, message=Knock("", b"", b""))
+            return False
+        covers, circles = reading.cover_secrets(self.teams()), [one.id for one in self.teams()]
+        kinds = (Kind.RECEIPT, Kind.KNOCK, Kind.PACK)
+        self._read_packs(reading.unopened(self._entries(), kinds, covers, self.home.keys, self.now), covers)
+        has_turn, waits = self._turn.has_come(self.now), False
+        for circle in circles:
+            shelf = self.shelf(circle)
+            if again := reading.packs_to_retry(shelf):
+                self._read_packs(again, covers)
+                shelf = self.shelf(circle)
+            for entry in writing.mark_void(shelf):
+                self.home.catalogue.put(entry)
+            self.delivered |= receipts.delivered_records(shelf)
+            self.home.parts |= {
+                name for one in reading.parts_to_fetch(shelf) for name in shelf.here.held[one].parts or ()
+            }
+            if shelf.here.is_member and self.me in shelf.here.team.admins:
+                self._administer(shelf)
+            waits |= self._write(self.shelf(circle), has_turn=has_turn)
+        self._turn.follow(
+            self.now, waits=waits, members=len(self.team().people), chance=self.cloud.chance.random()
+        )
+        return waits
+
+    def _read_packs(self, entries: Iterable[Entry], covers: set[bytes]) -> None:
+        for entry, file in filter(None, [self._fetch(one, covers) for one in entries]):
+            if file.kind is Kind.PACK:
+                here = self._standpoint(file.log.circle)
+                if reading.may_take(here, file.cover):
+                    self._take(file.records)
+                erasures = self.erasures()
+                erased = {one.id: erasures[one.id] for one in file.records if one.id in erasures}
+                parts = tuple(name for one in file.records if one.id in erased for name in one.parts or ())
+                basis = reading.pack_basis(
+                    here, file.cover, [one.id for one in file.records if one.id not in self.home.records]
+                )
+                contents = replace(_contents(file), erased=erased, erased_parts=parts)
+                self.home.catalogue.put(replace(entry, contents=contents, basis=basis))
+
+    def _administer(self, shelf: Shelf) -> None:
+        circle = shelf.log.circle
+        for _, guest, _ in receipts.open_knocks(shelf):
+            team = self.team()
+            if guest.secret in team.open_links(0) and guest.author not in team.people | (
+                team.former - team.never_seated
+            ):
+                self.sign(Add(guest.author))
+            if guest.author in self.team().people:
+                self.home.devices |= {(guest.author, guest.device)}
+        self.sign(*(Remove(one, asked=True) for one in receipts.leavers(shelf)), circle=circle)
+        self.sign(*map(Remove, sorted(removals_by(self.me, self.team(circle), self.team()))), circle=circle)
+        self.ensure_key(circle)
+
+    def _write(self, shelf: Shelf, *, has_turn: bool) -> bool:
+        here, log, catalogue = shelf.here, shelf.log, self.home.catalogue
+        for name in writing.plan_deletions(shelf):
+            self._request(name, is_put=False)
+            catalogue.forget(name)
+        shelf = Shelf(here, catalogue.entries) if catalogue.changed else shelf
+        self.write_letters(shelf)
+        posting = writing.plan_posting(shelf, has_turn=has_turn)
+        for plan in posting.packs:
+            known = {
+                one.id: one for name in plan.replaces for one in self.cloud.files[name].records
+            } | self.home.records
+            needs, records = (plan.epoch, here.team.writing_tag), [known[one] for one in plan.records]
+            self.put(
+                Kind.PACK, here.make_cover(plan.replaces), log, needs=needs, records=records, gone=plan.gone
+            )
+        if receipt := receipts.plan_receipt(Shelf(here, catalogue.entries) if posting.packs else shelf):
+            self.put(Kind.RECEIPT, receipt[0], log, message=receipt[1])
+        for name in [name for one in posting.parts for name in here.held[one].parts or ()]:
+            if name not in catalogue.entries:
+                self.put(Kind.PART, here.make_cover(), log, name)
+        return posting.waits
+
+    def write_letters(self, shelf: Shelf) -> None:
+        for plan in writing.plan_letters(shelf):
+            log = shelf.log
+            if plan.kind is Kind.NOTICE:
+                log = ChangeLog(log.circle).extended(log.between((), plan.cover.heads))
+            self.put(plan.kind, plan.cover, log, slots=plan.keys, devices=self.home.devices)
+
+
+def _contents(file: File) -> Contents:
+    return (
+        Contents(file.needs[0], frozenset(one.id for one in file.records), gone=file.gone)
+        if file.needs
+        else Contents()
+    )

@@ -1,0 +1,45 @@
+"""The rules of a mailbox in random histories, with lost, late, damaged and returning files."""
+
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.mailbox import writing
+from pkn_protocol.teams.changes import Key, Remove
+from tests.protocol.mailbox.lives import Life
+
+
+@pytest.fixture(autouse=True)
+def frequent_merges(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(writing, "MERGED", 4)
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        range(4),
+        pytest.param(range(4, 54), marks=pytest.mark.slow),
+        *(pytest.param(range(at, at + 100), marks=pytest.mark.long) for at in range(1000, 3000, 100)),
+    ],
+    ids=str,
+)
+def test_members_agree_nothing_leaks_erasures_last_and_writing_ends(seeds: range) -> None:
+    assert not {seed: failed for seed in seeds if (failed := Life(seed).live())}
+
+
+@pytest.mark.parametrize("seed", [1, 2, 4])
+@pytest.mark.parametrize("one_has_heard", [True, False])
+def test_a_removed_admin_who_strikes_back_never_keeps_the_team(seed: int, one_has_heard: bool) -> None:
+    life = Life(seed, "ABCDE")
+    life.calm()
+    anna, bruno, *members = life.machines
+    anna.sign(Remove(bruno.me), Key(b""))
+    for one in (anna, members[0], members[0]) if one_has_heard else (anna,):
+        life.visit(one, 1)
+        life.pause(one)
+    bruno.sign(Remove(anna.me), Key(b""))
+    bruno.write_letters(bruno.shelf())
+    bruno.sync()
+    life.machines.remove(bruno)
+    assert life.calm()
+    assert {one.team().admins for one in members} == {frozenset([anna.me] * one_has_heard)}
