@@ -58,6 +58,7 @@ from tests.vectors import (
     invitations,
     keeping,
     live,
+    mailbox,
     pages,
     reach,
     reconciliation,
@@ -465,6 +466,7 @@ def files() -> dict[str, Any]:
         "connection.json": connection.files(),
         "invitations.json": invitations.files(),
         "live.json": live.files(),
+        "mailbox.json": mailbox.files(),
         "reach.json": reach.files(),
     }
 

@@ -39,7 +39,7 @@ class Contents:
     records: frozenset[Cid] = frozenset()
     filled: frozenset[Cid] = frozenset()
     gone: Mapping[Cid, Cid] = field(default_factory=dict)
-    erased: Mapping[Cid, Cid | None] = field(default_factory=dict)
+    erased: Mapping[Cid, Cid] = field(default_factory=dict)
     """Those that the store refuses as erased, each with the change of the key that sealed the erasure."""
     erased_parts: tuple[str, ...] = ()
 

@@ -198,23 +198,31 @@ def plan_deletions(shelf: Shelf) -> list[str]:
 
 
 def _postable(shelf: Shelf) -> set[Cid]:
-    """Find the held records, without those whose erasure this machine may not read (rule 8)."""
+    """Find the held records, without those that others have erased (rule 8)."""
     here, log = shelf.here, shelf.log
-    gone = [one.entry.contents.gone for one in shelf.of_kind(Kind.PACK) if one.is_sound]
-    keys = {key for some in gone for key in some.values()}
-    closed = {key for key in keys if key in log and not log.may_read(here.me, key)}
-    hidden = {cid for some in gone for cid, key in some.items() if key in closed}
+    # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
+    hidden = {
+        cid
+        for pack in shelf.of_kind(Kind.PACK)
+        for cid, key in (pack.entry.contents.gone.items() if pack.is_sound else ())
+        if cid in here.held
+        if is_within(pack.entry.found, DAY_MS, here.now) or (key in log and not log.may_read(here.me, key))
+    }
     return {cid for cid, one in here.held.items() if here.takes_part or one.is_own} - hidden
 
 
 def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
     spoiled, small = defaultdict(list), defaultdict(list)
-    for pack in sorted(shelf.packs, key=lambda one: (one.cover.time, one.name)):
+    packs = sorted(shelf.packs, key=lambda one: (one.cover.time, one.name))
+    copies = set(_copies(packs, shelf.here.now))
+    for pack in packs:
         contents = pack.entry.contents
         if not pack.entry.is_readable(shelf.here.now) or contents.epoch not in shelf.here.team.epochs:
             continue
         if any(one not in shelf.here.held for one in contents.erased):
             spoiled[contents.epoch].append(pack)
+        elif pack.name in copies:
+            yield PackPlan(contents.epoch, (), (pack.name,), contents.gone)
         elif pack.is_sound and pack.entry.size < _SIZES[-1]:
             small[contents.epoch, pack.entry.size < _SIZES[0]].append(pack)
     for packs in spoiled.values():
@@ -222,6 +230,19 @@ def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
     for packs in small.values():
         for end in range(MERGED, len(packs) + 1, MERGED):
             yield _replacement(shelf, packs[end - MERGED : end])
+
+
+def _copies(oldest_first: Iterable[File], now: int) -> Iterator[str]:
+    """Name the larger packs that only repeat earlier ones, as when two members posted one import."""
+    earlier = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
+    for name, entry, _, is_sound in oldest_first:
+        if is_sound and not entry.missing_since and now - entry.found >= DAY_MS:
+            contents = entry.contents
+            records, filled = earlier[contents.epoch]
+            if entry.size >= _SIZES[0] and set() < contents.records <= records and contents.filled <= filled:
+                yield name
+            records.update(contents.records)
+            filled.update(contents.filled)
 
 
 def _replacement(shelf: Shelf, packs: Sequence[File]) -> PackPlan:
@@ -233,7 +254,7 @@ def _replacement(shelf: Shelf, packs: Sequence[File]) -> PackPlan:
             one for one in contents.records if one in held or (pack.is_sound and one not in contents.erased)
         )
         gone.update(contents.gone if pack.is_sound else {})
-        gone.update({cid: key for cid, key in contents.erased.items() if key and cid not in held})
+        gone.update({cid: key for cid, key in contents.erased.items() if cid not in held})
     return PackPlan(
         packs[0].entry.contents.epoch, tuple(sorted(records)), tuple(one.name for one in packs), gone
     )

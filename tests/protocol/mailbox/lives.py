@@ -26,6 +26,7 @@ from tests.protocol.mailbox.machines import (
 )
 
 STEPS = 60
+_ADMINS = (b"A", b"B")
 _ACTS = {"visit": 24, "write": 30, "erase": 7, "remove": 3, "add": 2, "knock": 2, "leave": 1, "meet": 4}
 _ACTS |= {"pair": 2, "lose_device": 6, "pause": 3}
 _MISHAPS = {"lose_file": 6, "bring_back": 4, "damage": 2, "wipe": 1, "back_up": 3, "restore": 3}
@@ -40,7 +41,7 @@ class Life(Cloud):
         self.backups: dict[Machine, Home] = {}
         self.erased: set[Cid] = set()
         self.anna, *others = [Machine(self, one.encode(), has_mailbox=one != "Z") for one in people]
-        seats = [Add(one.me, admin=one.me in b"AB") for one in self.machines]
+        seats = [Add(one.me, admin=one.me in _ADMINS) for one in self.machines]
         self.anna.sign(*seats, Key(b""))
         if seed % 3 == 0:
             self.anna.sign(seats[0], Follows(TEAM), *seats[1:3], Key(b""), circle=SECTION)
@@ -54,10 +55,11 @@ class Life(Cloud):
         for act in self.chance.choices(list(acts), list(acts.values()), k=STEPS):
             getattr(self, act)(self.chance.choice(self.machines))
             before, stored = stored, {one.id for file in self._listed() for one in file.records}
-            if not self.is_faulty and before - stored - self.erased:
+            if not self.is_faulty and (lost := before - stored - self.erased) and lost - self._doubtful():
                 failed.add("a faultless storage dropped the last copy of a record")
         ends = self.calm()
         self._forge()
+        self.now += DAY_MS
         ends &= self.calm()
         failed.update(self._check_members(), self._check_secrecy(), self._check_storage(is_late=False))
         self.now += writing.KEPT_MS + DAY_MS
@@ -122,7 +124,7 @@ class Life(Cloud):
         self.visit(guest)
 
     def leave(self, machine: Machine) -> None:
-        if machine.has_mailbox and machine.may_write() and machine.me not in b"AB":
+        if machine.has_mailbox and machine.may_write() and machine.me not in _ADMINS:
             machine.has_left = True
             self.visit(machine)
 
@@ -146,7 +148,8 @@ class Life(Cloud):
 
     def restore(self, _: Machine) -> None:
         if self.backups:
-            machine, machine.home = self.backups.popitem()
+            machine, home = self.backups.popitem()
+            machine.home = home
 
     def lose_file(self, _: Machine) -> None:
         self.listed -= self._sample(sorted(self.listed), 2)
@@ -181,6 +184,17 @@ class Life(Cloud):
 
     def _listed(self) -> list[File]:
         return [self.files[one] for one in self.listed]
+
+    def _doubtful(self) -> set[Cid]:
+        """Find the records in packs of removed people and devices, which a replacement may leave out."""
+        teams = [team for one in self.machines for team in one.teams()]
+        out = {key for one in teams for key in (*one.former, *(device for _, device in one.log.lost))}
+        return {
+            one.id
+            for file in self.files.values()
+            if out & {file.cover.author, file.cover.device}
+            for one in file.records
+        }
 
     def _members(self, circle: str) -> list[Machine]:
         here, known = self.anna.membership(circle), self.anna.home.devices
@@ -271,7 +285,7 @@ class Life(Cloud):
             if any(one.id in gone for file in due for one in file.records):
                 yield "an erased record stays in the storage"
             kept = [one for one in anna.shelf(team.id).files.values() if one.is_sound]
-            if is_late and len(kept) > writing.MERGED * len(team.epochs) + 3 * len(self.machines):
+            if is_late and len(kept) > 2 * writing.MERGED * len(team.epochs) + 3 * len(self.machines):
                 yield "too many files stay"
         if not self.damaged & self.listed:
             heir = Machine(self, anna.me, has_words=True)

@@ -56,6 +56,7 @@ class File:
 
     def __post_init__(self) -> None:
         self.lock = Lock.of(self.name.encode(), (self.cover.secret, *self.needs))
+        self.size = 1 + 30_000 * len(self.records)
 
 
 class Opened(NamedTuple):
@@ -245,7 +246,7 @@ class Machine:
         file = File(name or self.cloud.new_name(kind), kind, cover, log, **fields)
         self.cloud.files[file.name] = file
         self._request(file.name, is_put=True)
-        entry = Entry(file.name, kind, 1, self.now, Status.OPEN, is_taken=True, message=file.message)
+        entry = Entry(file.name, kind, file.size, self.now, Status.OPEN, is_taken=True, message=file.message)
         self.home.catalogue.put(replace(entry, cover=None if name else cover, contents=_contents(file)))
 
     def _request(self, name: str, *, is_put: bool) -> None:
@@ -267,7 +268,7 @@ class Machine:
             self.now // HOUR_MS,
         )
         home.catalogue.changed.clear()
-        home.catalogue.note_listing(dict.fromkeys(self._folder, 1), self.now)
+        home.catalogue.note_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
         if not home.catalogue.changed and not self.waits and state == self._idle:
             return
         self.waits = not self._read_letters() or self._work()

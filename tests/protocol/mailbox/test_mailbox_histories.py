@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.mailbox import writing
+from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.teams.changes import Key, Remove
 from tests.protocol.mailbox.lives import Life
+from tests.protocol.mailbox.machines import TEAM
 
 
 @pytest.fixture(autouse=True)
@@ -43,3 +45,18 @@ def test_a_removed_admin_who_strikes_back_never_keeps_the_team(seed: int, one_ha
     life.machines.remove(bruno)
     assert life.calm()
     assert {one.team().admins for one in members} == {frozenset([anna.me] * one_has_heard)}
+
+
+def test_records_that_two_members_posted_at_once_end_in_one_pack() -> None:
+    life = Life(2)
+    anna, bruno = life.machines[:2]
+    life.calm()
+    for _ in range(5):
+        anna.write(TEAM)
+    anna.meet(bruno)
+    for one in (anna, bruno, bruno):
+        one.round()
+        life.now += HOUR_MS
+    for copies in (2, 1):
+        assert life.calm() and sum(len(life.files[one].records) for one in life.listed) == 5 * copies
+        life.now += DAY_MS

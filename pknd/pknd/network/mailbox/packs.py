@@ -80,23 +80,21 @@ class Packs:
 
     async def write(self, here: Standpoint, plan: PackPlan, unreadable: set[Cid]) -> None:
         """Write a pack, unless one that it replaces cannot be fetched now."""
-        storage, old = self._storage, dict[Cid, tuple[bytes, bytes]]()
-        records = await self._store.read(partial(self._collect, here=here, plan=plan, unreadable=unreadable))
-        wanted = set(plan.records)
-        for entry in (storage.catalogue.entries[name] for name in plan.replaces):
-            said = entry.contents
-            if any(
-                cid not in records or (cid in said.filled and not records[cid][1])
-                for cid in said.records & wanted
+        storage, wanted = self._storage, set(plan.records)
+        old = [storage.catalogue.entries[name] for name in plan.replaces]
+        # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
+        filled = {cid for one in old for cid in one.contents.filled} if old else wanted
+        # A replaced pack could name a record of another epoch.
+        held = [one for one in plan.records if one in here.held and here.held[one].epoch == plan.epoch]
+        records = await self._store.read(lambda db: self._collect(db, held, filled, unreadable))
+        for entry in old:
+            empty = {cid for cid, (_, content) in records.items() if not content}
+            if lacking := (entry.contents.records & wanted).difference(records) | (
+                entry.contents.filled & empty
             ):
                 if not (found := await storage.open(entry, self._open)):
                     return
-                old |= {
-                    cid: one
-                    for cid, one in found[1].records.items()
-                    if cid in wanted and (one[1] or cid not in old)
-                }
-        records |= {cid: one for cid, one in old.items() if cid not in records or not records[cid][1]}
+                records |= {cid: found[1].records[cid] for cid in lacking}
         team, secrets = await self._store.read(
             lambda db: (team_of(db, here.team.id), epoch_secrets(db, here.team))
         )
@@ -152,24 +150,24 @@ class Packs:
             await self._store.write(lambda db: put_payloads(db, self._store.files, payloads), large=True)
 
     def _collect(
-        self, db: sqlite3.Connection, here: Standpoint, plan: PackPlan, unreadable: set[Cid]
+        self, db: sqlite3.Connection, ids: Sequence[Cid], filled: Collection[Cid], unreadable: set[Cid]
     ) -> dict[Cid, tuple[bytes, bytes]]:
         rows = select_found(
             db,
             "SELECT id, block, iif(complete AND size <= ?, cid, NULL)"
             " FROM found CROSS JOIN record ON id = column1"
             " LEFT JOIN payload ON payload.record = record.inner",
-            # A replaced pack could name a record of another epoch or circle.
-            [(one,) for one in plan.records if one in here.held and here.held[one].epoch == plan.epoch],
+            [(one,) for one in ids],
             SEALED_CHUNK_BYTES,
         )
         records = {}
         for cid, block, payload in rows:
             content = None
-            with suppress(OriginalChanged):
-                content = payload and get_block(db, self._store.files, payload)
-            if payload and not content:
-                unreadable.add(cid)
+            if payload and cid in filled:
+                with suppress(OriginalChanged):
+                    content = get_block(db, self._store.files, payload)
+                if not content:
+                    unreadable.add(cid)
             records[cid] = block, content or b""
         return records
 
@@ -229,14 +227,14 @@ def _sift(
 
 def _find_erased(
     db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
-) -> dict[Cid, Cid | None]:
+) -> dict[Cid, Cid]:
     """Ask the store which records it refuses as erased. It learns nothing from them: they may be void."""
     found = {}
     db.execute("SAVEPOINT asking")
     for outer, inner in records:
         if refusal := retracted(db, outer, inner):
             erasure = get(db, refusal.by) if refusal.by else None
-            found[outer.id] = team.epochs.get(erasure.scope) if erasure else None
+            found[outer.id] = team.epochs.get(erasure.scope if erasure else b"", team.log.changes[0].id)
     db.execute("ROLLBACK TO asking")
     db.execute("RELEASE asking")
     return found

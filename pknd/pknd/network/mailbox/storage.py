@@ -7,13 +7,15 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TypeVar
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.bodies import Message, read_message, write_message
 from pkn_protocol.mailbox.catalogue import Catalogue, Entry, Status
-from pkn_protocol.mailbox.files import BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.files import FILE_BYTES, BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
 from pkn_protocol.mailbox.reading import unopened
 from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
+from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import encode_entry
 from pknd.network.mailbox.places.place import Place, PlaceError
 from pknd.storage.environment import Environment
@@ -125,6 +127,10 @@ class Storage:
             return name_of(kind, data), data
 
         name, data = await asyncio.to_thread(work)
+        if len(data) > FILE_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_MANY, f"a {kind} of this team is too large", "use an always-on member"
+            )
         await self.place.write(name, data)
         return Entry(name, kind, len(data), self._env.now(), Status.OPEN, is_taken=True, cover=cover)
 

@@ -21,7 +21,7 @@ from tests.support.machines import another_machine, readable, write
 from tests.support.settling import settle
 from tests.support.sharing import comments, keys_at, rows, type_words
 from tests.support.titles import titles
-from tests.support.wiki import CIRCLE, change, page
+from tests.support.wiki import CIRCLE, change, page, wiki
 
 MIB = 1024 * 1024
 
@@ -158,7 +158,7 @@ async def test_the_words_and_the_storage_bring_a_team_back(tmp_path: Path) -> No
             await write(new, f"{lost.name} is back", CIRCLE)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 async def test_a_continuation_keeps_the_mailbox_and_its_end_reaches_all(tmp_path: Path) -> None:
     team = Apart(tmp_path, "Anna", "Bruno", "Carla")
     anna, bruno, carla = await team.found()
@@ -183,7 +183,7 @@ async def test_a_continuation_keeps_the_mailbox_and_its_end_reaches_all(tmp_path
         await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "conflict")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp_path: Path) -> None:
     team = Apart(tmp_path, "Anna", "Bruno", "Carla")
     anna, bruno, carla = await team.found()
@@ -220,3 +220,18 @@ async def test_a_file_of_100_mib_comes_on_request_and_a_larger_one_stays_home(tm
     async with awake(bruno) as daemon:
         held = await bruno.env.store.read(lambda db: get(db, parse_cid(film)))
         assert held and await daemon.network.fetcher.fetch(held, 60)
+
+
+@pytest.mark.slow
+async def test_connected_members_carry_for_one_without_the_mailbox(tmp_path: Path) -> None:
+    (drive := tmp_path / "drive").mkdir()
+    async with wiki(tmp_path, "Anna", "Bruno", "Carla", "Dario") as (anna, bruno, carla, _):
+        await carla.stop()
+        await anna.daemon.network.mailboxes.use(CIRCLE, str(drive))
+        await anna.daemon.social.circles.remove(CIRCLE, CircleRequest(("Dario",)))
+        await write(bruno, "Wifi", CIRCLE)
+        await settle(45)
+        assert not await alerts(anna.daemon)
+    async with awake(carla) as daemon:
+        await daemon.network.mailboxes.use(CIRCLE, str(drive))
+        assert (readable(carla), await names(carla)) == ({"Wifi"}, {"Anna", "Bruno", "Carla"})

@@ -1,0 +1,85 @@
+"""Vectors of a mailbox: one file of each kind."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from hashlib import sha256
+from typing import Any
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.invitations.links import link_key
+from pkn_protocol.mailbox import bodies
+from pkn_protocol.mailbox.files import Cover, Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.parts import part_names, seal_part
+from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
+from pkn_protocol.records.model import Payload
+from pkn_protocol.records.rosters import named_circle
+from pkn_protocol.teams.changes import Add, Key, Mailbox, epoch_key, secret_hash
+from pkn_protocol.teams.log import ChangeLog
+from tests.support.people import NOW, Person
+
+ANNA, BRUNO = Person("Anna"), Person("Bruno")
+CIRCLE, OLD, NEW, LINK = named_circle(ANNA.author, "aero"), b"o" * 32, b"n" * 32, b"l" * 16
+LOG = ChangeLog(CIRCLE)
+for act in (
+    Add(ANNA.author, "Anna", admin=True),
+    Key(secret_hash(OLD)),
+    Add(BRUNO.author, "Bruno", past=False),
+    Key(secret_hash(NEW)),
+    Mailbox("Aero, on the club's drive"),
+):
+    LOG = LOG.signed(act, author=ANNA.author, key=ANNA.device, time=NOW)
+KEYS = {LOG.changes[1].id: OLD, LOG.changes[3].id: NEW}
+EPOCHS = [epoch_key(secret, change) for change, secret in KEYS.items()]
+SIGNER = Signer(ANNA.device, ANNA.device_record().block)
+COVER = Cover(LOG.changes[0].id, ANNA.author, DeviceId(ANNA.device.public), NOW, tuple(LOG.heads))
+LINK_COVER = replace(COVER, secret=link_key(LINK).public, heads=())
+LETTER = bodies.Letter(
+    CIRCLE, [SIGNER.device_record, *(one.block for one in LOG.changes)], [BRUNO.device_record().block]
+)
+PACK = bodies.Pack(
+    [(ANNA.sealed(ANNA.note("Rota", audience=CIRCLE), EPOCHS[0]).block, b"")],
+    {dag_cbor_cid(b"erased"): LOG.changes[3].id},
+)
+MESSAGES: dict[Kind, tuple[Cover, bodies.Message]] = {
+    Kind.RECEIPT: (COVER, bodies.Receipt((name_of(Kind.PACK, b""),), (BRUNO.author,), (LOG.changes[0].id,))),
+    Kind.KNOCK: (
+        LINK_COVER,
+        bodies.make_knock(LINK, "Anna", COVER.author, COVER.device, SIGNER.device_record),
+    ),
+    Kind.REFUSAL: (LINK_COVER, bodies.Refusal(CIRCLE, name_of(Kind.KNOCK, b""), JoinState.EXPIRED)),
+}
+PAYLOAD = Payload("video/mp4", 9_000_000, dag_cbor_cid(b"manifest"), b"p" * 32)
+
+
+def sealed_files() -> dict[Kind, bytes]:
+    seeds = {kind: sha256(kind.encode()).digest() for kind in Kind}
+    rings = {ANNA.key.public: KEYS, BRUNO.device.public: {LOG.changes[3].id: NEW}}
+    pack, secrets = bodies.write_pack(PACK), [one.secret for one in EPOCHS]
+    return {
+        Kind.LETTER: bodies.seal_letter(Kind.LETTER, COVER, LETTER, rings, SIGNER, seeds[Kind.LETTER]),
+        Kind.PACK: seal_file(Kind.PACK, COVER, pack, SIGNER, seeds[Kind.PACK], secrets=secrets),
+    } | {
+        kind: seal_file(kind, cover, [bodies.write_message(message)], SIGNER, seeds[kind])
+        for kind, (cover, message) in MESSAGES.items()
+    }
+
+
+def files() -> dict[str, Any]:
+    return {
+        "circle": CIRCLE,
+        "changes": [one.hex() for one in LETTER.changes],
+        "author_seed": ANNA.key.seed.hex(),
+        "device_seed": BRUNO.device.seed.hex(),
+        "epochs": [one.secret.hex() for one in EPOCHS],
+        "record": PACK.records[0][0].hex(),
+        "link_secret": LINK.hex(),
+        "files": [{"name": name_of(kind, data), "file": data.hex()} for kind, data in sealed_files().items()],
+        "parts": {
+            "size": PAYLOAD.size,
+            "root": PAYLOAD.cid.hex(),
+            "key": (PAYLOAD.key or b"").hex(),
+            "names": list(part_names(CIRCLE, PAYLOAD)),
+            "file": seal_part(CIRCLE, PAYLOAD, 0, [b"manifest", b"chunk"]).hex(),
+        },
+    }
