@@ -2,7 +2,7 @@
 
 Times are CPU times of Chromium's main thread, with scripts, styles and layout. The opening does not count
 what the form costs without any editor. The keys count the draft that follows them.
-A click between pages and writing at the same time are measured too.
+Writing at the same time is measured too.
 """
 
 from __future__ import annotations
@@ -14,21 +14,17 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from statistics import median
 
-from playwright.sync_api import Browser, Page, Route
+from playwright.sync_api import Browser, Route
 
 from bench import live
-from bench.daemons import wait_until_idle
-from bench.documents import notes, write_folder
+from bench.clicks import main_thread_clock
 from bench.report import Figure, Skipped, despite_failures, median_of
-from bench.sizes import ROUNDS, sized
-from pkn_protocol.control.work import IMPORT, ImportRequest
-from pkn_protocol.records.ids import cid_text
+from bench.sizes import ROUNDS
 from tests.support.chromium import Visit, launched
 from tests.support.harness import Node, running
 from tests.support.writing import caret_behind, visual
 
 PAGE_BYTES = 150_000
-_PAGES, _CLICKS = sized((5, 3), (100, 7), (1000, 15))
 _ROOT = Path(__file__).resolve().parent.parent
 _PLACE = "The typing goes here."
 _TYPED = " and sixty more keys follow, as they do in any usual sentence"
@@ -39,7 +35,7 @@ _NO_EDITOR = 'document.querySelector("[data-editor]").dataset.mode = "visual"'
 def run() -> Iterator[Figure]:
     if not shutil.which("chromium") or not (_ROOT / "node_modules").is_dir():
         raise Skipped("it needs Chromium and `make editor`")
-    yield from despite_failures(_long_page(), _clicks(), live.measure())
+    yield from despite_failures(_long_page(), live.measure())
 
 
 def _long_page() -> Iterator[Figure]:
@@ -63,31 +59,6 @@ def _long_page() -> Iterator[Figure]:
         yield median_of(name, times["pkn"], "ms", "bare ProseMirror", times["bare"])
 
 
-def _clicks() -> Iterator[Figure]:
-    """Follow links from page to page of a team."""
-    texts = notes(_PAGES, size=6000)
-    linked = {
-        name: text.replace("\n", f"\n[Read on]({int(name) + 1}.md)\n\n", 1) for name, text in texts.items()
-    }
-    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
-        node, folder = Node("Anna", Path(temporary)), Path(temporary).resolve() / "pages"
-        write_folder(folder, linked)
-        with running(node), launched(shutil.which("chromium")) as browser:
-            node.pkn("circle", "new", "aero")
-            node.control.call(IMPORT, ImportRequest((str(folder),), "aero", pages=True))
-            [(first,)] = node.asked_of_disk("SELECT item FROM source WHERE path = ?", bytes(folder / "0.md"))
-            wait_until_idle(node)
-            page, times = Visit(browser, node, viewport={"width": 1400, "height": 900}).page, []
-            clock = _clock(page)
-            page.goto(f"{page.url}items/{cid_text(first)}")
-            for _ in range(_CLICKS):
-                with page.expect_navigation():
-                    page.get_by_role("link", name="Read on", exact=True).click()
-                page.wait_for_timeout(_PAUSE_MS)
-                times.append(clock())
-    yield median_of(f"a click to a page of 6 kB, among {_PAGES:,}", times, "ms")
-
-
 def _page() -> str:
     """Take the manual as the text, with its lists, tables, links and code."""
     manual = "\n\n".join(one.read_text("utf-8") for one in sorted(_ROOT.glob("docs/*.md")))
@@ -103,7 +74,7 @@ def _measure(browser: Browser, node: Node, item: str, script: str | None) -> tup
     if script is not None:
         for address, body in (("**/editor/main.js", script), ("**/built/editor.js", "")):
             page.route(address, _answer(body))
-    clock = _clock(page)
+    clock = main_thread_clock(page)
     page.goto(f"{page.url}items/{item}/edit")
     page.wait_for_function("() => document.querySelector('[data-mode=visual]')")
     page.wait_for_timeout(_PAUSE_MS)
@@ -124,15 +95,3 @@ def _measure(browser: Browser, node: Node, item: str, script: str | None) -> tup
 
 def _answer(body: str) -> Callable[[Route], None]:
     return lambda route: route.fulfill(body=body, content_type="text/javascript")
-
-
-def _clock(page: Page) -> Callable[[], float]:
-    """Make a clock of the main thread's CPU time, in milliseconds. Each navigation starts it again."""
-    session = page.context.new_cdp_session(page)
-    session.send("Performance.enable", {"timeDomain": "threadTicks"})
-
-    def read() -> float:
-        metrics = session.send("Performance.getMetrics")["metrics"]
-        return 1000 * float(next(one["value"] for one in metrics if one["name"] == "TaskDuration"))
-
-    return read

@@ -11,30 +11,33 @@ import os
 import re
 import secrets
 import shutil
+import sqlite3
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from statistics import median
+from statistics import median, quantiles
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 from urllib.parse import quote
 
-from bench import cpu, mediawiki
+from bench import clicks, cpu, mediawiki
 from bench.daemons import pid_of
-from bench.report import Figure, Skipped, despite_failures
-from bench.sizes import sized
+from bench.report import Figure, Skipped, despite_failures, median_of
+from bench.sizes import ROUNDS, sized
 from bench.visitor import Visitor
 from bench.wiki_pages import INDEX, LINKS, Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import cid_text
+from tests.support.chromium import PROGRAM
 from tests.support.harness import Node, running, wait_for
 
 READING, WRITING = 0.1, 0.5
 """Seconds without CPU time after which a request's work has ended."""
 _WARMING, _ROUNDS = sized((1, 1), (2, 5), (2, 15))
+_SEARCHES = sized(2, 20, 100)
 _TEXTS = "SELECT count(*) FROM whole_document JOIN record ON record.rowid = doc WHERE audience <> 'private'"
 
 Request = Callable[[], object]
@@ -123,7 +126,7 @@ class Row(NamedTuple):
     prepare: Callable[[Pkn | MediaWiki, int], Request]
     """Gets a wiki and the number of the round."""
     varies: bool = False
-    """Each round asks for something else, so the slowest is a figure too."""
+    """Each round asks for something else, so the slowest twentieth is a figure too."""
 
 
 def run() -> Iterator[Figure]:
@@ -140,10 +143,14 @@ def run() -> Iterator[Figure]:
             installing = threads.submit(_once, work / "mediawiki", install)
             _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
             installing.result()
-        with _team(work) as (ours, bruno, anna), mediawiki.serving(work / "mediawiki") as (visitor, php):
-            rows = [row for row in _rows(pages) if re.search(os.environ.get("PKN_BENCH_ROWS", ""), row.name)]
-            theirs = MediaWiki(visitor)
-            yield from despite_failures(*(_compare(row, ours, (bruno, anna), theirs, php) for row in rows))
+        with _team(work) as (bruno, anna, items), mediawiki.serving(work / "mediawiki") as (visitor, php):
+            ours, theirs, daemons = Pkn(bruno, items), MediaWiki(visitor), (pid_of(bruno), pid_of(anna))
+            parts = [(row.name, _compare(row, ours, daemons, theirs, php)) for row in _rows(pages)]
+            if PROGRAM:
+                parts.append(("a click", clicks.measure(bruno, pages.largest_folder())))
+            parts.append(("start", _mornings(bruno, items, pages)))
+            wanted = os.environ.get("PKN_BENCH_ROWS", "")
+            yield from despite_failures(*(part for name, part in parts if re.search(wanted, name)))
 
 
 def _rows(pages: Pages) -> list[Row]:
@@ -161,8 +168,8 @@ def _rows(pages: Pages) -> list[Row]:
     edited, (linked, backlinks) = pages.nearest(18_000), pages.most_linked()
     long = pages.nearest(157_000)
     viewed = dict.fromkeys([pages.nearest(3_000), long])
-    words, phrases = pages.questions(_WARMING + _ROUNDS)
-    numbers, unseen = pages.numbers(_WARMING + _ROUNDS), pages.around(20_000)
+    words, phrases = pages.questions(_WARMING + _SEARCHES)
+    numbers, unseen = pages.numbers(_WARMING + _SEARCHES), pages.around(20_000)
     by_number = Row(
         "search for a number", READING, lambda wiki, turn: wiki.search(numbers[turn]), varies=True
     )
@@ -188,7 +195,7 @@ def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, p
     pause = row.pause
     rounds = [
         (*_ms(row.prepare(ours, turn), daemons, pause), *_ms(row.prepare(theirs, turn), (php,), pause))
-        for turn in range(_WARMING + _ROUNDS)
+        for turn in range(_WARMING + (_SEARCHES if row.varies else _ROUNDS))
     ]
     own, colleague, other = zip(*rounds[_WARMING:], strict=True)
     details = {"a colleague's daemon, ms": median(colleague), "MediaWiki, ms": other}
@@ -196,7 +203,25 @@ def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, p
         row.name, median(own), "ms", beside=("MediaWiki", median(other)), samples=own, details=details
     )
     if row.varies:
-        yield Figure(f"the slowest of these {len(own)}", max(own), "ms", beside=("MediaWiki", max(other)))
+        slow, other_slow = (quantiles(times, n=20, method="inclusive")[-1] for times in (own, other))
+        yield Figure(f"{row.name}, 95th percentile", slow, "ms", beside=("MediaWiki", other_slow))
+
+
+def _mornings(node: Node, items: dict[str, str], pages: Pages) -> Iterator[Figure]:
+    """Start the daemon again, and open pages that were read before."""
+    read, wiki = pages.around(20_000)[: 1 + _ROUNDS], Pkn(node, items)
+    for page in read:
+        wiki.view(page)()
+    starts = []
+    for _ in range(ROUNDS):
+        node.stop()
+        wiki = Pkn(node.start(), items)
+        wiki.view(read[0])()
+        starts.append(cpu.seconds_of(pid_of(node)) * 1000)
+    yield median_of("from the daemon's start to the first page", starts, "ms")
+    views = [_ms(wiki.view(page), (pid_of(node),), READING)[0] for page in read[1:] for _ in range(2)]
+    name = f"first view after a start, of {pages.size(read[0])} that were read before"
+    yield median_of(name, views[::2], "ms", "a further view", views[1::2])
 
 
 def _ms(request: Request, pids: tuple[int, ...], pause: float) -> list[float]:
@@ -236,9 +261,12 @@ def _found_team(folder: Path, pages: Path) -> None:
 
 
 @contextmanager
-def _team(work: Path) -> Iterator[tuple[Pkn, int, int]]:
-    """Run both daemons. Yields Bruno's browser, and the ids of his process and of Anna's."""
+def _team(work: Path) -> Iterator[tuple[Node, Node, dict[str, str]]]:
+    """Run both daemons. Yields Bruno, Anna, and the item of each page."""
     anna, bruno = Node("Anna", work / "pkn"), Node("Bruno", work / "pkn")
+    # A kept home would know the first views of the run before.
+    with closing(sqlite3.connect(bruno.home / "pkn.db")) as db, suppress(sqlite3.OperationalError):
+        db.executescript("DELETE FROM rendering_source; DELETE FROM rendering")
     with running(anna, bruno):
         bruno.connect(anna)
         items = {
@@ -246,4 +274,4 @@ def _team(work: Path) -> Iterator[tuple[Pkn, int, int]]:
             for item, path in anna.asked_of_disk("SELECT item, path FROM source")
             if path.endswith(b".md")
         }
-        yield Pkn(bruno, items), pid_of(bruno), pid_of(anna)
+        yield bruno, anna, items
