@@ -120,6 +120,28 @@ def test_a_click_keeps_the_document_and_the_habits(chromium: Browser, anna: Insi
         expect(visit.page.locator("h2:target")).to_have_text("Step 30")
 
 
+def test_a_result_opens_at_its_words_and_a_deleted_picture_stays_away(
+    chromium: Browser, anna: InsideNode, tmp_path: Path
+) -> None:
+    (tmp_path / "plan.svg").write_text('<svg xmlns="http://www.w3.org/2000/svg" width="90" height="90"/>')
+    picture = anna.pkn("publish", str(tmp_path / "plan.svg"), "--to", "aero")["item"]
+    write(anna, f"# Wing\n\n![Plan](pkn:{picture})\n\n{STEPS.replace('## ', '')}Then paint a zebra on it.")
+    settle()
+    page = Visit(chromium, anna, viewport=WINDOW).page
+    page.goto(f"{page.url}search?q=zebra")
+    page.evaluate("() => window.isSame = true")
+    page.locator(".found h2 a").click()
+    expect(page.get_by_text("Then paint a zebra")).to_be_in_viewport()
+    expect(page.get_by_alt_text("Plan")).to_have_js_property("naturalWidth", 90)
+    page.go_back()
+    expect(page.locator(".found h2 a")).to_be_visible()
+    anna.pkn("retract", picture, "--erase", "--yes")
+    settle()
+    page.go_forward()
+    expect(page.get_by_text("Picture not available")).to_be_visible()
+    assert page.evaluate("() => window.isSame")
+
+
 def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) -> None:
     """The first page is left within the document, and the second by a whole load."""
     items = [write(anna, f"# {title}\n\nThe code is zebra.") for title in ("Door", "Safe")]

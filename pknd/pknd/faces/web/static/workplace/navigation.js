@@ -81,7 +81,7 @@ async function show(view, event) {
   if (!view) return location.reload();
   const scripts = [...view.scripts].map((script) => script.src);
   const isReturn = event.navigationType === "traverse";
-  const isAtTop = !(isReturn || location.hash);
+  const isAtTop = !(isReturn || event.destination.url.includes("#"));
   if (!isReturn) scrollTo(0, 0);
   changeView(() => replaceParts(view));
   if (isAtTop) layOutLazily();
@@ -102,8 +102,8 @@ function follow(event) {
     return event.intercept({ handler: async () => show(await fetchView(event).catch(() => null), event) });
   }
   if (!(link instanceof HTMLAnchorElement && FOR_READING.test(pathname)) || event.hashChange) return;
-  // Only a whole load finds a text fragment, and lets the browser keep what was typed.
-  if (event.destination.sameDocument || link.hash.includes(":~:") || typedIn(document).length) return;
+  // Only a whole load lets the browser keep what was typed.
+  if (event.destination.sameDocument || typedIn(document).length) return;
   /** @type {Document | null} */
   let view = null;
   event.intercept({
@@ -115,6 +115,10 @@ function follow(event) {
     },
     handler: () => show(view, event),
   });
+  if (!link.hash.includes(":~:")) return;
+  // The browser looks for the words of a text fragment only in a navigation of its own.
+  const findWords = () => view && setTimeout(() => navigation.transition || location.replace(link.href));
+  navigation.addEventListener("navigatesuccess", findWords, { once: true, signal: event.signal });
 }
 
 if ("NavigationPrecommitController" in window && FOR_READING.test(location.pathname)) {
