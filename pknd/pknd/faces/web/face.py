@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hmac
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
@@ -161,6 +161,12 @@ def _is_stranger(person: Person) -> bool:
     return person.trust is Trust.NONE and person.distance is None and not person.circles
 
 
+class _Templates(Environment):
+    def make_globals(self, d: MutableMapping[str, Any] | None) -> MutableMapping[str, Any]:
+        # Each import and include walks Jinja's own ChainMap, which took a fifth of a page's view.
+        return {**self.globals, **(d or {})}
+
+
 class Face:
     """The web interface for its handlers. `port` is set once it listens; `commits` counts the store's."""
 
@@ -189,7 +195,7 @@ class Face:
         self.pending = PendingFiles(random_bytes)
         self._saved: dict[str, dict[str, Any]] = {}
         self._near: tuple[int, Near] | None = None
-        self._templates = Environment(
+        self._templates = _Templates(
             loader=PackageLoader("pknd.faces.web"),
             autoescape=select_autoescape(default=True),
             # A template declares each optional value with the filter `default`.
@@ -222,6 +228,7 @@ class Face:
             "stage_words": STAGE_WORDS,
             "admin_could_hide": ADMIN_COULD_HIDE,
             "guest_waits": GUEST_WAITS,
+            "marked": signs.marked,
             "hue": signs.hue,
             "drafted": services.drafts.items,
             "circle_names": services.collections.circle_names,

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 from cachetools import LRUCache
+from markupsafe import Markup
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
 from pknd.faces.web.common.events import send_changes
@@ -80,7 +82,17 @@ class Trees:
         self._levels, self._tree = levels, tree
         self._item = item if item is not None and item.is_current else None
 
-    rendered = staticmethod(_rendered)
+    def rendered(
+        self, root: Root, level: Level, entry: Callable[..., str], contents: Callable[..., str]
+    ) -> Markup:
+        """Join a level's rows from two macros. A loop in the template took half of the sidebar's time."""
+        rows = (
+            entry(root, row, contents(self, root, row.folder))
+            if row.kind == "folder" and self.level_of(root, row.folder)
+            else _rendered(entry, root, row)
+            for row in self.rows_of(root, level)
+        )
+        return Markup("".join(rows))  # noqa: S704 - the macros escape
 
     def level_of(self, root: Root, path: str) -> Level | None:
         return self._levels.get((root, path))

@@ -1,11 +1,15 @@
-"""Icons, avatars and the tiles of teams. Templates call these many times in a view, so they are cached."""
+"""Icons, avatars, tiles and highlights. A view has many, and macros would be slow."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import lru_cache
+from html import escape
 from zlib import crc32
 
 from markupsafe import Markup
+
+from pkn_protocol.control.query import Mark
 
 _HUES = 6
 _ICONS = {"question": "question", "file": "file", "bookmark": "bookmark"}
@@ -38,6 +42,18 @@ def avatar(person: str, name: str, large: bool = False) -> Markup:
 def tile(team: str) -> Markup:
     name = team.rpartition("/")[2]
     return _sign(f"tile team {hue(name)}", _first_letter(name))
+
+
+def marked(passage: str, marks: Sequence[Mark]) -> Markup:
+    """Highlight the words of a passage that were searched for."""
+    parts, at = [], 0
+    for mark in marks:
+        if mark.start >= at:
+            parts.append(
+                f"{escape(passage[at : mark.start])}<mark>{escape(passage[mark.start : mark.end])}</mark>"
+            )
+            at = mark.end
+    return Markup("".join(parts) + escape(passage[at:]))  # noqa: S704 - each part is escaped
 
 
 def _first_letter(word: str) -> str:
