@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import field, fields
 from operator import attrgetter
+from reprlib import recursive_repr
 from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
 
 T = TypeVar("T")
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 else:
 
     def dataclass(*, frozen: bool = False, slots: bool = False, eq: bool = True) -> Callable[[type], type]:
-        """Stand in for `dataclasses.dataclass`, with the options that pkn uses."""
+        """Stand in for `dataclasses.dataclass`, with the options that pkn uses. It takes no `InitVar`."""
         return lambda cls: _define(cls, frozen=frozen, slots=slots, eq=eq, hashable=frozen)
 
 
@@ -82,6 +83,7 @@ def _getter(names: Sequence[str]) -> Callable[[object], tuple[object, ...]]:
     return lambda value: tuple([getattr(value, name) for name in names])
 
 
+@recursive_repr()
 def _describe(value: Any) -> str:
     shown = (f"{one.name}={getattr(value, one.name)!r}" for one in fields(value) if one.repr)
     return f"{type(value).__qualname__}({', '.join(shown)})"

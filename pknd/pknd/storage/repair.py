@@ -13,7 +13,7 @@ import shutil
 import sqlite3
 import sys
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, field
 from pathlib import Path
 
 from pkn_protocol.control.codec import to_json
@@ -22,7 +22,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import TRUSTED
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
 from pkn_system.home import home_folder
 from pknd.base import machine  # noqa: TID251 - an entry point

@@ -10,14 +10,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum, auto
 from typing import Generic, TypeVar
 
 from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 Source = TypeVar("Source")
 """Told apart by hash and equality."""

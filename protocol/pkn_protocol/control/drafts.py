@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

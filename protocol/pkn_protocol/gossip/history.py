@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Iterator
-from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import islice
 from typing import NamedTuple
@@ -12,6 +11,7 @@ from typing import NamedTuple
 from pkn_protocol.gossip.effects import Fresh
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
+from pkn_protocol.values import dataclass
 
 
 class Name(NamedTuple):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from heapq import heapify, heappop, heappush
 
 from pkn_protocol.channel.messages import MOST_FETCHED, Tree
@@ -13,6 +13,7 @@ from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.gossip.trees import Trees
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId
+from pkn_protocol.values import dataclass
 
 
 @dataclass(slots=True)

@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel.messages import Tree
 from pkn_protocol.gossip.effects import Fresh, Interests
 from pkn_protocol.gossip.history import Name
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import dataclass
 
 
 @dataclass(slots=True)

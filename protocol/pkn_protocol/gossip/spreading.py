@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -17,6 +16,7 @@ from pkn_protocol.gossip.plumtree import Broadcast, Counts
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, dag_cbor_cid, short_id
 from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
 from pkn_protocol.sync.spreading import CompareDue, Eager, Give, How, LookUp, Neighbours, Say, Spread
+from pkn_protocol.values import dataclass
 
 MOST_CHARGED = 16_384
 """Most useless work per connection, in records. It is four times `missing_each`."""

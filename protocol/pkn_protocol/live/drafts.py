@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.matching import LineMatcher, TooDifferent, lines_of
 from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
@@ -17,8 +18,8 @@ _AROUND_CHARS = 24
 _MOST_GAPS = 64
 _MOST_PHRASE_CHARS = 200
 _WORD = re.compile(r"\w+")
-_PIECE = re.compile(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
-_SPACED = re.compile(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
+_PIECE = lazy_pattern(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
+_SPACED = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
 """Letters of the scripts that put spaces between words."""
 
 

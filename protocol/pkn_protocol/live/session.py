@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.live.batches import MOST_HOPS, Batch, Start
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.live.turns import Turns
 from pkn_protocol.records.ids import Cid, DeviceId
+from pkn_protocol.values import dataclass
 
 RETRY_SECONDS = 2.0
 """An offer that has not moved the line by then was lost, or the way to the host is dead."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import numpy as np
 
@@ -18,6 +18,7 @@ from pkn_protocol.reconciliation.short_ids import are_distinct, cut, short_ids, 
 from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES, Symbols
 from pkn_protocol.records.ids import Cid, ShortId, cid_digest, record_cid, short_id
+from pkn_protocol.values import dataclass
 
 
 @dataclass(slots=True)

@@ -5,7 +5,6 @@ Randomness (nonces, epoch keys, seeds of sealed boxes) is passed in.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from functools import cached_property
 from hashlib import blake2b
 from hmac import compare_digest
@@ -21,6 +20,7 @@ from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.records.signing import Ed25519Key, SigningKey, is_valid_public_key
+from pkn_protocol.values import dataclass
 
 _TAG_PERSON = b"pkn circle tag 1"
 _EPOCH_PERSON = b"pkn epoch id   1"

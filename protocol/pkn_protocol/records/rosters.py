@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from base64 import b32encode
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import cached_property, lru_cache
 from hashlib import blake2b
 from typing import ClassVar
@@ -25,7 +25,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import MOST_MEMBERS as MOST_MEMBERS
 from pkn_protocol.records.membership import Membership, mark, merged_members, read_membership
 from pkn_protocol.records.model import Grant, Record
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 ROSTER_FIELD = "roster"
 """Of a grant: name and members of the circle, readable with the epoch's key."""

@@ -7,13 +7,13 @@ The state machine has no I/O. The caller reports events with their times and car
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.patience import AskedPeer, Patience, PeerCandidate, State
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 AT_ONCE = 8
 """Peers asked in parallel. An overdue peer frees its slot."""

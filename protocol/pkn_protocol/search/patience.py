@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum, auto
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 LEAST_PATIENCE_MS = 25.0
 """Shortest timeout. A busy machine takes this long to answer."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 
 from pkn_protocol.caches import word_cache
@@ -13,7 +13,7 @@ from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
 from pkn_protocol.text.headings import heading_keys
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 MOST_CHARS = 8192
 """A few pasted paragraphs."""

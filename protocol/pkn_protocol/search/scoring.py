@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from math import log1p
 
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
+from pkn_protocol.values import dataclass
 
 K1 = 1.2
 B = 0.75

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 
 import numpy as np
@@ -16,7 +16,7 @@ from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.search.bookmarks import address_of
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, BadSketch, decode_sketch
 from pkn_protocol.text.sketches import decode_sketches
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 NEAR = 0.8
 """The least similarity of near-duplicates."""

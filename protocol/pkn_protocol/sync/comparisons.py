@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 from typing import TypeAlias
 
@@ -26,7 +26,7 @@ from pkn_protocol.sync.effects import Compute, Computed, IdsRead, ReadIds, ReadR
 from pkn_protocol.sync.facts import Meeting, RowChange, RowsQuery, RowsRead
 from pkn_protocol.sync.kept_root import KeptRoot, RootsRead, roots_read
 from pkn_protocol.sync.outbox import Outbox
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 COMPARE_EVERY_MS = 60_000
 """The dialling side compares this often, since a push may have been dropped."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import cached_property
 from typing import NamedTuple, TypeAlias
 
@@ -12,7 +12,7 @@ from pkn_protocol.reconciliation.rows import RowSum, SumTable
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.sync.wants import Floor, PairKey
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 ConnectionId: TypeAlias = int
 """Chosen by the owner; never used twice."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
 from pkn_protocol.channel.messages import MOST_FETCHED, Fetch, ShortIds
@@ -12,6 +11,7 @@ from pkn_protocol.reconciliation.compare import LackingRow
 from pkn_protocol.reconciliation.sums import STANDING_PERIOD
 from pkn_protocol.records.ids import CID_BYTES, AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.facts import Progress
+from pkn_protocol.values import dataclass
 
 MOST_REQUESTS = 4
 """Concurrent fetches per connection, so that transfer and verification overlap. A channel allows 32 requests

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.channel.messages import Circles as CirclesShown
@@ -14,6 +14,7 @@ from pkn_protocol.sync.facts import Circles, Horizon, Meeting
 from pkn_protocol.sync.fetch_queue import Claims
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import Wanted
+from pkn_protocol.values import dataclass
 
 TELL_AGAIN_MS = 10_000
 """Least time between retransmissions of the whole want."""

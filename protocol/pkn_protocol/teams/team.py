@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from functools import cached_property
 from typing import ClassVar, TypeAlias
 
@@ -24,6 +23,7 @@ from pkn_protocol.teams.changes import (
     ReaderLink,
 )
 from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.values import dataclass
 
 MOST_RETURNS = 3
 """Times that a leaver came back unasked in release 0.3. Only `Team.leavers` has it, a released name."""

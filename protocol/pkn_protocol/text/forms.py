@@ -9,6 +9,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 from unicodedata import decimal, normalize
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.analysis import pieces
 
 TOLD_APART = frozenset({"c", "f", "g", "j", "net"})
@@ -30,7 +31,7 @@ _NUMBERS = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
 _HUMPS = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
 _HUMP = re.compile("[A-Z]?[a-z]+")
-_IDEOGRAPH = re.compile("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
+_IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
 _EMOJI = re.compile(
     "[\U0001f1e6-\U0001f1ff]{2}"
     "|[\u231a-\u23ff\u2600-\u27bf\u2b00-\u2bff\U0001f300-\U0001f3fa\U0001f400-\U0001faff]"

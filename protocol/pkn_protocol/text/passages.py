@@ -16,6 +16,7 @@ from hashlib import blake2b
 from itertools import accumulate, islice
 from typing import NamedTuple
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Quote, Twins
 
@@ -36,9 +37,9 @@ _KEPT_SHARE = 0.6
 _CONTEXT_SHARE = 0.8
 """Of the context on each side of a reworded passage. Entries of a list are often much alike."""
 UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
-_TOKEN = re.compile(rf"[^\W{UNSPACED}]+|\S")
+_TOKEN = lazy_pattern(rf"[^\W{UNSPACED}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
-_LETTERS = re.compile(rf"[^\W{UNSPACED}]{{2}}")
+_LETTERS = lazy_pattern(rf"[^\W{UNSPACED}]{{2}}")
 
 
 class Span(NamedTuple):

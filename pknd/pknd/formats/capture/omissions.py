@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.work import Omission
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 _MOST_NAMES = 1000
 """Maximum number of names that the report lists for one kind of omission. The rest are only counted."""

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.wordings import FRAME, SIDE
 
 _MOST_STEPS = 6_000_000
@@ -23,7 +24,7 @@ _MOST_ALIKE = 200
 """In longer rows of words the matcher does not begin at frequent ones, which would take cubic time."""
 # Cleaning has closed each element, and has written each tag in one way.
 _PART = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
-_WORD = re.compile(
+_WORD = lazy_pattern(
     r"&#?\w+;|\s+|\d++(?>[.,:]\d++)++|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.",
     re.DOTALL,
 )

@@ -8,6 +8,7 @@ from itertools import chain
 from unicodedata import category, normalize
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.passages import UNSPACED, squeezed
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -20,7 +21,7 @@ from pknd.library.deleting.gaps import ANY_GAP, GAP, markdown_gaps
 _LEAST_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
-_UNBOUNDED = re.compile(f"[{UNSPACED}\u1100-\u11ff\uac00-\ud7a3]")
+_UNBOUNDED = lazy_pattern(f"[{UNSPACED}\u1100-\u11ff\uac00-\ud7a3]")
 """Scripts in which no space ends a name. Korean appends its particles."""
 _ALIKE = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
 _WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 
 from pkn_protocol.control.collections import UnmovedItem
@@ -15,6 +15,7 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.places import KIND, Placement, placement_fields
+from pkn_protocol.values import dataclass
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.ranks import Key
 from pknd.library.publishing.publisher import Publisher, RecordDraft

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.errors import ErrorCode
@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import Placement
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.library.editing.filing import Filing, obstacle
 from pknd.library.editing.ranks import Key, new_ranks

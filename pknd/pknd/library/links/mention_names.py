@@ -9,6 +9,7 @@ from difflib import get_close_matches
 from itertools import pairwise
 
 from pkn_protocol.control.comments import Mention
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
@@ -19,7 +20,7 @@ KEY_CHARS = 6
 """Length of the key suffix that tells two people of one name apart: `@Anna#x7Kq2b`."""
 _NAME_CHARS = 128
 _KEY = re.compile(rf"#([^\W_]{{{KEY_CHARS}}})\b")
-_END = re.compile(NAME_END)
+_END = lazy_pattern(NAME_END)
 _WORD = re.compile(r"\w+")
 _ALIKE = 0.85
 

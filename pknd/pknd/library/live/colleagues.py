@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.live.presence import Presence
 from pkn_protocol.live.tree import MOST_BYTES
 from pkn_protocol.records.ids import Cid, DeviceId
+from pkn_protocol.values import dataclass
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.page import is_member, is_writer

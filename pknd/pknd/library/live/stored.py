@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
@@ -12,6 +12,7 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.live.batches import Clock
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
 from pknd.storage.store.drafts import DraftRow, Standing, draft_entries, draft_rows, save_draft
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
@@ -22,7 +22,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.news.addressed import (

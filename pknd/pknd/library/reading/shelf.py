@@ -6,13 +6,14 @@ import asyncio
 import sqlite3
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, field
 from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.library.contents.document_excerpts import excerpt_here

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import partial
 
 from cachetools import FIFOCache
@@ -15,6 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
+from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks, set_complete
 from pknd.storage.store.contents.reading import missing_block

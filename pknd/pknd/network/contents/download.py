@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 
 from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Loss, Schedule
@@ -15,6 +15,7 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
+from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed, SourceBusy

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
 
 from pkn_protocol.records.copies import HOLDERS, rank_among, turns_to_wait
 from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.values import dataclass
 from pknd.social.circles.holders import kept_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts

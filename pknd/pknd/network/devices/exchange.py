@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
@@ -14,6 +14,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.codec import TooNew, decode_record, verify_record
 from pkn_protocol.records.model import Record
+from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import sqlite3
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import Protocol
 
 from pkn_protocol.channel import messages as m
@@ -25,7 +25,7 @@ from pkn_protocol.invitations.links import link_proof
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup

@@ -6,7 +6,7 @@ import asyncio
 import sqlite3
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 
 from pkn_protocol.mailbox.bodies import Letter, read_letter, seal_letter
@@ -27,6 +27,7 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Profile, Record
 from pkn_protocol.teams.changes import Change, verified_changes
 from pkn_protocol.teams.log import ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
+from pkn_protocol.values import dataclass
 from pknd.network.mailbox.standpoints import carried_teams, read_membership
 from pknd.network.mailbox.state import Surroundings
 from pknd.network.mailbox.storage import Storage

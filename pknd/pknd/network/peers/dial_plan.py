@@ -8,10 +8,10 @@ ways is not dialled twice.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.records.ids import DeviceId
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.network.peers.dial_outcome import DialOutcome, delay_seconds
 
 Address = tuple[str, int]

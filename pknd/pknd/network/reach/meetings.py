@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.people import Trust
 from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection

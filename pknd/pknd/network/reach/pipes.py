@@ -7,11 +7,11 @@ import contextlib
 import socket
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.channel.messages import ReachState
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.network.channel.budgets import Bucket
 from pknd.network.channel.limits import KIB, MIB
 from pknd.network.reach.requests import Declined

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_public
+from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection

@@ -7,7 +7,7 @@ import sqlite3
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass, field
+from dataclasses import field
 from itertools import chain
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -31,7 +31,7 @@ from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.trust.quotas import Caps, Quota
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.network.sync.signatures import FEWEST, Signatures
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import deque
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.device_removal import RemoveDeviceRequest, SignedRecord
 from pkn_protocol.records.codec import decode_record
@@ -19,7 +19,7 @@ from pkn_protocol.records.model import (
     Record,
     Vouch,
 )
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.records.removed_devices import remaining_ids
 from pknd.storage.store.social.own_settings import held_settings

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import cached_property
 from typing import Protocol
 
@@ -16,6 +16,7 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
+from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted

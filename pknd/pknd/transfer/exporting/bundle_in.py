@@ -7,7 +7,7 @@ import os
 import stat
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
 from pkn_protocol.control.work import (
@@ -20,6 +20,7 @@ from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import is_manifest
+from pkn_protocol.values import dataclass
 from pkn_system import system
 from pknd.network.contents.awaited_contents import AwaitedContents
 from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from mimetypes import guess_extension
 from pathlib import Path, PurePosixPath
 
@@ -15,6 +15,7 @@ from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import FRONT_RANK, TOP, names_in
+from pkn_protocol.values import dataclass
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_type
 from pknd.library.links.file_names import Names

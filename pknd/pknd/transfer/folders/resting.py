@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 MOST_RESTS = 60
 """A file that keeps changing goes out after so many times the rest: an hour by default."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 
@@ -17,6 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import shown

@@ -6,13 +6,14 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.uploads import is_uploaded

@@ -10,11 +10,12 @@ import asyncio
 import shutil
 import sqlite3
 from collections.abc import AsyncGenerator, Container, KeysView, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import cache, partial
 from pathlib import Path
 
 from pkn_protocol.control.work import Progress
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over
 from pknd.formats.capture.captured import Captured

@@ -7,7 +7,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Container, Iterable, Sequence
 from contextlib import aclosing, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 
@@ -23,6 +23,7 @@ from pkn_protocol.control.work import (
     Progress,
 )
 from pkn_protocol.file_formats import LAID_OUT, suffix_of
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files.folder import FoundFile

@@ -10,7 +10,7 @@ import os
 import sqlite3
 from collections import Counter
 from collections.abc import Container, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import cache, partial
 from hashlib import blake2b
 from pathlib import Path
@@ -23,6 +23,7 @@ from pkn_protocol.records.paths import TOP, UNFIT, path_problem, typed_path
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.sources.planning import Plan

@@ -10,12 +10,13 @@ from __future__ import annotations
 import sqlite3
 from collections import deque
 from collections.abc import Container, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, ImportRequest
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.unread import is_kept_private

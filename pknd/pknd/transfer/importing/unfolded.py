@@ -10,7 +10,7 @@ import os
 import re
 import shutil
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path, PurePath
 from typing import TypeVar
 
@@ -26,7 +26,7 @@ from pkn_protocol.control.work import (
     PlannedFile,
     Progress,
 )
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.layouts import ExportFolders, Found
 from pknd.formats.capture.exports.signs import Format

@@ -8,7 +8,6 @@ import re
 import warnings
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import aclosing
-from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
@@ -18,6 +17,7 @@ from aiohttp.http_exceptions import HttpProcessingError
 from pkn_protocol import amounts
 from pkn_protocol.control.errors import ErrorBody, ErrorCode
 from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
+from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.base.threads import over

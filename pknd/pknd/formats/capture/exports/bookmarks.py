@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Iterable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
+from pkn_protocol.values import dataclass
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
 from pknd.formats.capture.secrets.addresses import private_reason
 

@@ -9,7 +9,7 @@ import json
 import posixpath
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from datetime import UTC, datetime, timedelta
 from hashlib import blake2b
 from pathlib import Path, PurePosixPath
@@ -17,7 +17,7 @@ from typing import IO
 
 from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile, IgnoredFile
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
 from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.exports.team_index import TeamIndex

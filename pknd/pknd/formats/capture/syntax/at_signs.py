@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from itertools import islice
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 
 MOST_SIGNS = 2_000
@@ -15,7 +16,7 @@ AT_SIGN = rf"@(?<![^\W_{SPACELESS}]@)(?<![\\@=+\[]@)(?<!\w[_-]@)(?=\w)"
 """Pattern for an `@` that is not escaped, and not in an email address or a citation."""
 NAME_END = rf"(?<=\S)(?![^\W_{SPACELESS}]|[-_./@]\w)"
 """Pattern for the end of a name. It rules out `@Anna` in `@Annabel` and in the package `@anna/ui`."""
-_SIGN = re.compile(AT_SIGN)
+_SIGN = lazy_pattern(AT_SIGN)
 _ADDRESS = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>`]*")
 
 

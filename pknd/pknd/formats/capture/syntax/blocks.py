@@ -13,6 +13,7 @@ from enum import Enum, auto
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax import extensions
 from pknd.formats.capture.syntax.elements import BLOCK_TAG, TAG, is_markup
 
@@ -40,7 +41,7 @@ class Stretch(NamedTuple):
 _QUOTE, _ITEM, _ADMONITION, _DESCRIPTION, _OTHER = ">-!: "
 FENCE = r"`{3,}+(?=[^`]*$)|~{3,}"
 _NUMBER = r"[0-9]{1,9}[.)]"
-_OPENING = re.compile(
+_OPENING = lazy_pattern(
     rf"(?P<fence>{FENCE})|(?P<quote>>(?!>{{6}}$) ?)"
     r"|(?P<line>#{1,6}(?: |$)|(?P<rule>[-*_])(?> *(?P=rule)){2,}+$|[<>]{7}$)"
     rf"|(?P<item>[-*+]|{_NUMBER})(?: {{1,4}}(?! )| |$)"

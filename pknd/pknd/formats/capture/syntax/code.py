@@ -7,6 +7,7 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Kind, Stretch, blocks_of, with_line_feeds
 from pknd.formats.capture.syntax.elements import TAG, closed_elements, is_markup
 from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, DESTINATION, VARIABLES, WIKI, is_in_address
@@ -36,7 +37,7 @@ _FOREIGN: _Sections = [
 _ELEMENTS: _Sections = [
     ("</", re.compile(rf"(?i)<{name}[\s>]"), re.compile(rf"(?i)</{name}\s*>")) for name in ("pre", "code")
 ]
-_HTML = re.compile(
+_HTML = lazy_pattern(
     r"\ufeff?(?:--- ?\n.{0,4000}?\n---)?\s*+(?><!--.*?-->\s*+)*+"
     r"<(?:(?P<document>!doctype|\?xml|(?:html|head|body|meta|title)[\s>])|[a-z][a-z0-9]*[\s>])",
     re.IGNORECASE | re.DOTALL,

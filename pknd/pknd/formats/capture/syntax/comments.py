@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.recent import scanned
 
@@ -26,7 +27,7 @@ _BULLET = r"(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]"
 _MARGIN = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
 # Four in a row end one comment and begin the next. Other runs are ornaments.
 _PERCENTS = r"(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])"
-_TOKEN = re.compile(
+_TOKEN = lazy_pattern(
     # The first look spares most characters the other tries.
     r"(?:^|(?=[\\\]`<{%]))(?:"
     rf"^(?P<margin>{_MARGIN})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"

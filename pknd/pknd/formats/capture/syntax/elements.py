@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from pkn_protocol.patterns import lazy_pattern
+
 _WORDS = (
     "address|area|article|base|body|button|code|col|data|dialog|dir|embed|filter|form|frame|head|header"
     "|image|input|label|line|link|main|map|mask|menu|meta|object|option|output|param|path|pattern|script"
@@ -19,7 +21,7 @@ _OTHERS = (
     "|tspan|use|math|annotation|semantics|mfrac|mi|mn|mo|mover|mpadded|mphantom|mroot|mrow|mspace|msqrt"
     "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover"
 )
-_MARKUP = re.compile(
+_MARKUP = lazy_pattern(
     rf"<(?:!--|!doctype html|(?P<word>{_WORDS})(?: [a-z ]{{1,80}})?>|/?(?:{_WORDS}|{_OTHERS})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.marks import plain_inline
 
 # A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules,
 # labels of MyST.
 # Behind properties of Logseq a heading is a section: its pages are called by their file.
-_LINE_BEFORE = re.compile(
+_LINE_BEFORE = lazy_pattern(
     r"""(?>
       <!--.*?-->|%%.*?%%
     | \[!\[[^\]\n]*\]\([^)\n]*\)\]\([^)\n]*\)

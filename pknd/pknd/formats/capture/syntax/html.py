@@ -9,6 +9,8 @@ import re
 from collections import Counter
 from html import unescape
 
+from pkn_protocol.patterns import lazy_pattern
+
 # Title and first lines stand near the beginning.
 _READ_CHARS = 256 * 1024
 # The rest of a start tag; a ">" within a quoted value does not end it.
@@ -26,7 +28,7 @@ _TITLE = re.compile(
     re.IGNORECASE,
 )
 # Tags of elements within a line: they part no words.
-_INLINE = re.compile(
+_INLINE = lazy_pattern(
     r"</?(?:a|abbr|acronym|b|bdi|bdo|big|cite|code|data|del|dfn|em|font|i|ins|kbd|label|mark|math|mfrac|mi|mn|mo"
     r"|mrow|msub|msup|nobr|q|rp|rt|ruby|s|samp|small|span|strike|strong|sub|sup|time|tspan|tt|u|var|wbr)(?=[\s/>])"
     + _ATTRIBUTES,

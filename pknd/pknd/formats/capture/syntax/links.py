@@ -12,6 +12,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.control.references import ITEM_LINK
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Kind, with_line_feeds
 from pknd.formats.capture.syntax.code import CODE, blanked, stretches_of, without_code
 from pknd.formats.capture.syntax.extensions import DESTINATION
@@ -43,7 +44,7 @@ _ATTRIBUTE = re.compile(
     r"""\b(?:href|src|data|poster)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'>]+))""", re.IGNORECASE
 )
 # Jekyll's and Hugo's ways to name a web page or a picture of the site.
-_TEMPLATE = re.compile(
+_TEMPLATE = lazy_pattern(
     r"""\{%-?\s*(?:link|post_url)\s++["']?([^%"'\n]{1,400}?)["']?\s{0,40}+-?%\}"""
     r"""|\{\{[<%]\s*(?:rel)?ref\s+(?:path=)?["'`]?([^"'`\s>%]{1,400})"""
     r"""|\{\{[<%]\s*(?:figure|img|image|video)\s[^<>%\n]{0,200}?\b(?:src|link)=["']?([^"'\s>%]{1,400})"""

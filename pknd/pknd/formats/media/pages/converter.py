@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from base64 import b64decode
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import cache
 from hashlib import blake2b
 from pathlib import Path
@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, CaptureError, ItemKind
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.reading import file_name, shown, stem_of, title_of

@@ -6,6 +6,7 @@ import html
 import re
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.lost_words import lost_words, words_in
 
 _NOT_SHOWN = {
@@ -17,7 +18,7 @@ _NOT_SHOWN = {
     "dokuwiki": re.compile(r"<[^<>]*+>"),
 }
 """Comments and settings, by syntax."""
-_PROSE = re.compile(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0e7f\u3040-\u9fff]{2,}+")
+_PROSE = lazy_pattern(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0e7f\u3040-\u9fff]{2,}+")
 """Three words in a row, or a script without spaces. A single word may be a keyword of the markup."""
 
 

@@ -6,7 +6,7 @@ import asyncio
 import re
 import sqlite3
 from collections.abc import Callable, Container, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.text.passage_index import without_heading
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.search.meaning.model import Model
 from pknd.library.search.meaning.unchanged import Embedded, unchanged_passages

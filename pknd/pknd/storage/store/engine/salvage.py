@@ -10,7 +10,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from itertools import islice
 
 from pkn_protocol.records.cbor import BadEncoding
@@ -18,7 +18,7 @@ from pkn_protocol.records.circles import CannotOpen, EpochKey, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, matches
 from pkn_protocol.records.model import Sealed
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.contents.blocks import put_block, put_files, set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OwnFileRow, own_file_row

@@ -10,7 +10,7 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import lru_cache
 from typing import TypeAlias
 
@@ -24,7 +24,7 @@ from pkn_protocol.search.scoring import K1, Statistics, norm_of
 from pkn_protocol.text.headings import HEADING_SHARE
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.index.index import IndexReader, languages_of
 from pknd.storage.store.index.postings import Codes, Words, classes_of, documents_of, name_of
 

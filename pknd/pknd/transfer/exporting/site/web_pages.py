@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from importlib.resources import files
 from itertools import pairwise
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from pkn_protocol import amounts
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 from pknd.formats.html.texts import text_style
 from pknd.transfer.exporting.atom import timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import PurePosixPath
 from zipfile import ZipInfo
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.values import dataclass
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import Unfolding, file_name
 

@@ -1,0 +1,21 @@
+"""Regular expressions that are compiled at their first use. A large class of letters takes milliseconds."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import cast
+
+
+class _LazyPattern:
+    def __init__(self, pattern: str, flags: int) -> None:
+        self._compile = partial(re.compile, pattern, flags)
+
+    def __getattr__(self, name: str) -> object:
+        found = vars(self)[name] = getattr(self._compile(), name)
+        return found
+
+
+def lazy_pattern(pattern: str, flags: int = 0) -> re.Pattern[str]:
+    """Like `re.compile`. The result has a pattern's methods, but the functions of `re` do not take it."""
+    return cast("re.Pattern[str]", _LazyPattern(pattern, flags))
