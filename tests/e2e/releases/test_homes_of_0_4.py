@@ -33,8 +33,10 @@ def team(tmp_path):
         yield anna, bruno
 
 
-def test_old_pages_do_not_count_as_undelivered(tmp_path):
-    for node in anna_and_bruno(tmp_path, 44):
+@pytest.mark.slow
+@pytest.mark.parametrize("schema", [20, 33, 44])
+def test_old_pages_do_not_count_as_undelivered(tmp_path, schema):
+    for node in anna_and_bruno(tmp_path, schema):
         with running(InsideNode(node.name, tmp_path)):
             assert node.pkn("status")["undelivered"] == []
 

@@ -11,6 +11,11 @@ WHERE author = (SELECT value FROM setting WHERE key = 'owner') AND audience <> '
     AND (head OR kind = 'comment') AND rowid NOT IN copied_text
     AND (
         time > (SELECT coalesce(max(last_seen), 0) FROM peer)
+        -- The end of a connection is not noted after a crash, nor at a stop of early releases.
+        AND time > (
+            SELECT coalesce(max(received), 0) FROM record
+            WHERE author <> (SELECT value FROM setting WHERE key = 'owner')
+        )
         OR kind IN ('page', 'note') AND rowid IN (SELECT record FROM payload)
         AND audience IN (SELECT audience FROM copied_text JOIN record ON record.rowid = copied_text.record)
     );
