@@ -45,4 +45,7 @@ def _lines(draft: Draft) -> Iterator[str]:
 
 
 def discard(app: App, draft: str) -> None:
-    app.say(f"discarded your draft of {title_of(app.answer(DISCARD_DRAFT.of(draft)).title)}")
+    discarded = app.answer(DISCARD_DRAFT.of(draft))
+    app.say(f"discarded your draft of {title_of(discarded.title)}")
+    if discarded.shared:
+        app.note("colleagues who wrote with you may have a copy")

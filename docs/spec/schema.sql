@@ -473,7 +473,9 @@ CREATE TABLE live_draft (
     standing INTEGER NOT NULL,
     time INTEGER NOT NULL,
     clock BLOB NOT NULL,
-    published BLOB NOT NULL
+    published BLOB NOT NULL,
+    own BLOB,
+    drops INTEGER
 );
 
 CREATE TABLE live_entry (

@@ -212,6 +212,7 @@ def test_every_page_fits_and_can_be_read_by_all(
         "/search?q=nothingofthekind",
         f"/items/{item}",
         f"/items/{item}/edit",
+        "/drafts",
     ]
     addresses += [
         f"/items/{item}/cut",

@@ -72,10 +72,12 @@ def test_the_shared_draft_opens_and_can_be_published(chromium, team):
     anna, bruno = team
     minutes = anna.pkn("show", "Minutes")
     assert "Tuesday" not in minutes["text"]
+    assert [one["title"] for one in bruno.pkn("list", "--drafts")["drafts"]] == ["Minutes"]
     with closing(Visit(chromium, bruno)) as visit:
         go(visit.page, f"{visit.page.url}items/{minutes['item']}/edit")
         expect(visual(visit.page)).to_contain_text("Tuesday")
         visit.page.get_by_role("button", name="Done", exact=True).click()
+        visit.page.get_by_role("button", name="Publish them too").click()
         visit.page.wait_for_url(lambda url: "/edit" not in url)
     settle()
     assert anna.pkn("show", "Minutes")["text"] == "# Minutes\n\nWe agreed on Tuesday\n\nThe end is near.\n"

@@ -23,6 +23,7 @@ export class Autosave {
   checked = ""; // the daemon's `changes` at the last request
   isKept = true; // the browser has what the daemon lacks
   isPaused = true;
+  isLeaving = false;
 
   /** @param {Form} form @param {Attachments} attachments */
   constructor(form, attachments) {
@@ -56,16 +57,19 @@ export class Autosave {
     this.files = this.names();
     this.isPaused = false;
     form.addEventListener("input", () => this.changed());
-    pulse.addEventListener(
-      "beat",
-      () =>
-        (this.isDraft || this.inputs.start.value || this.inputs.origin.value) &&
-        this.checked !== pulse.changes &&
-        this.send(),
-    );
+    const hasPage = Boolean(this.inputs.start.value || this.inputs.origin.value);
+    pulse.addEventListener("beat", () => {
+      if ((hasPage || this.isDraft) && this.checked !== pulse.changes) this.send();
+    });
     pulse.addEventListener("stopped", () => this.show());
     pulse.addEventListener("back", () => this.send());
-    addEventListener("beforeunload", (event) => !this.isPaused && !this.isSafe() && event.preventDefault());
+    addEventListener("beforeunload", (event) => {
+      this.isLeaving = true;
+      if (!this.isPaused && !this.isSafe()) event.preventDefault();
+    });
+    form.addEventListener("beforeinput", () => {
+      this.isLeaving = false;
+    });
     document.addEventListener("visibilitychange", () => this.saved < this.count && this.send());
     if (this.words() !== this.untouched) this.changed();
     this.show();
@@ -184,7 +188,8 @@ export class Autosave {
     this.files = files;
     // A draft that has parted from another tab's lacks the files.
     if (!isParted) this.saved = count;
-    if (this.saved === this.count) keep(this.tab, null);
+    // The next view may have been made before this save. The copy tells it so.
+    if (this.saved === this.count && !this.isLeaving) keep(this.tab, null);
   }
 
   // The form goes on with the page's text, and its stored draft stays as it is.

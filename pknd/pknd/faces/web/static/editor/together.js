@@ -262,7 +262,7 @@ export class Together {
         delete target.dataset.shared;
         this.session.set({ [target.name]: target.value });
       }
-      this.note = this.session.note();
+      this.note = this.session.note(this.hadCompany && !this.session.isSettled);
       this.note.company = this.hadCompany && this.note.count > 0;
     } else if (this.words() !== this.known) {
       this.isOwn = true;
