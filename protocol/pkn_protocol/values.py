@@ -1,7 +1,7 @@
 """Dataclasses that are quick to define.
 
 The standard decorator compiles up to six methods for each class. For pkn's 800 classes that took a quarter of
-the daemon's start. Here `__init__` is compiled at its first use, and most others need no compiler.
+the daemon's start. Here `__init__` is compiled at its first use, and the others need no compiler.
 """
 
 from __future__ import annotations
@@ -38,7 +38,9 @@ def value_class(cls: type[T]) -> type[T]:
 def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool) -> type[T]:
     # Otherwise `dataclass` would inspect the class to write one.
     cls.__doc__ = cls.__doc__ or f"{cls.__name__}(...)"
-    made: Any = dataclasses.dataclass(init=False, eq=False, repr=False, frozen=frozen, slots=slots)(cls)
+    # Only a frozen class may extend a frozen one. The others are frozen below.
+    extends = frozen and dataclasses.is_dataclass(cls)
+    made: Any = dataclasses.dataclass(init=False, eq=False, repr=False, frozen=extends, slots=slots)(cls)
     compared = _getter([one.name for one in fields(made) if one.compare])
 
     def equal(self: object, other: object) -> object:
@@ -50,13 +52,38 @@ def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool
     methods: dict[str, object] = {"__init__": _LazyInit(made, frozen=frozen), "__repr__": _describe}
     if eq:
         methods |= {"__eq__": equal, "__hash__": hashed if hashable else None}
+    if frozen:
+        methods |= _frozen_methods(made)
     for name, method in methods.items():
         if name not in vars(cls):
             setattr(made, name, method)
     # Libraries read there what a dataclass can do.
     options = made.__dataclass_params__
-    options.init, options.repr, options.eq = True, True, eq
+    options.init, options.repr, options.eq, options.frozen = True, True, eq, frozen
     return cast("type[T]", made)
+
+
+def _frozen_methods(cls: Any) -> dict[str, object]:
+    def change(self: object, name: str, *value: object) -> None:
+        if type(self) is cls or name in cls.__dataclass_fields__:
+            raise dataclasses.FrozenInstanceError(
+                f"cannot {'assign to' if value else 'delete'} field {name!r}"
+            )
+        getattr(super(cls, self), "__setattr__" if value else "__delattr__")(name, *value)
+
+    def get_state(self: Any) -> list[object]:
+        return [getattr(self, one.name) for one in fields(self)]
+
+    def set_state(self: Any, state: list[object]) -> None:
+        for one, value in zip(fields(self), state, strict=False):
+            object.__setattr__(self, one.name, value)
+
+    return {
+        "__setattr__": change,
+        "__delattr__": change,
+        "__getstate__": get_state,
+        "__setstate__": set_state,
+    }
 
 
 class _LazyInit:
