@@ -45,10 +45,12 @@ def measure(node: Node, folder: str) -> Iterator[Figure]:
             requests.clear()
             click(watched, link)
             before, after = click(ours, link)
-            rounds.append((len(requests), after - before, click(whole, link)[1]))
-    counts, times, others = zip(*rounds[-_CLICKS:], strict=True)
+            rounds.append((list(requests), after - before, click(whole, link)[1]))
+    asked, times, others = zip(*rounds[-_CLICKS:], strict=True)
     yield median_of("a click, on Chromium's main thread", times, "ms", "a whole load", others)
-    yield Figure("its requests to the daemon, at most", max(counts), "", samples=counts)
+    yield Figure(
+        "its requests to the daemon, at most", max(map(len, asked)), "", details={"addresses": asked}
+    )
 
 
 def main_thread_clock(page: Page) -> Callable[[], float]:

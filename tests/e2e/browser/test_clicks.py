@@ -157,3 +157,12 @@ def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) ->
         expect(page).to_have_url(re.compile(item))
         expect(page.locator("main")).to_contain_text(re.compile("erased|deleted", re.IGNORECASE))
         assert "zebra" not in page.content() and title not in page.content()
+
+    note = anna.publish("# Gate\n\nThe code is zebra.", "--to", "public")
+    page.goto(page.url.replace(item, note))
+    page.locator("#places").get_by_role("link", name="My notes").click()
+    expect(page).to_have_url(re.compile("/people/"))
+    anna.pkn("retract", note, "--yes")
+    page.go_back()
+    expect(page.locator("main")).to_contain_text("deleted")
+    assert "zebra" not in page.content()

@@ -6,7 +6,8 @@ import { say } from "./moving.js";
 import { changeView, typedIn } from "./view.js";
 
 /** All scripts of these views are modules that use `onView`. */
-const FOR_READING = /^\/(|circle|folder|mine|inbox|viewed|recent|search|items\/\w+(\/history|\/changes)?)$/;
+const FOR_READING =
+  /^\/(|circle|folder|mine|inbox|viewed|recent|search|people\/[^/]+|items\/\w+(\/history|\/changes)?)$/;
 const PICTURES_MS = 500;
 /** @type {Map<string, string>} Unsent words in views that were left by Back or Forward. */
 const unsent = new Map();
@@ -23,9 +24,12 @@ const keyOf = (field) => `${shown} ${field.closest("[id]")?.id} ${field.name}`;
 /**
  * Fetch a view. Null: it does not fit this document, as after an upgrade.
  * @param {NavigateEvent} event
+ * @param {NavigationPrecommitController} [controller]
  */
-async function fetchView({ destination, signal }) {
-  const answer = await fetch(destination.url, { signal, redirect: "manual", headers: { "Pkn-View": "1" } });
+async function fetchView({ destination, signal }, controller) {
+  const answer = await fetch(destination.url, { signal, headers: { "Pkn-View": "1" } });
+  if (answer.redirected) controller?.redirect(answer.url + new URL(destination.url).hash);
+  if (!FOR_READING.test(new URL(answer.url).pathname)) return null;
   const view = new DOMParser().parseFromString(await answer.text(), "text/html");
   return view.querySelector("#sidebar") && versionOf(view) === versionOf(document) ? view : null;
 }
@@ -107,8 +111,8 @@ function follow(event) {
   /** @type {Document | null} */
   let view = null;
   event.intercept({
-    async precommitHandler() {
-      view = await fetchView(event).catch((error) => {
+    async precommitHandler(controller) {
+      view = await fetchView(event, controller).catch((error) => {
         if (!event.signal.aborted) say("The page did not open, because pkn gave no answer.");
         throw error;
       });
