@@ -8,6 +8,7 @@ from functools import cached_property
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Quote
+from pkn_protocol.text.passages import Passages
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
@@ -27,7 +28,9 @@ class QuoteFilter:
         if (version := get(self._db, comment.about)) is not None and version.shown:
             return quote
         if not self._has(quote.exact):
-            return None
+            # A reworded passage keeps its thread, under its present words.
+            span = self._passages.find(quote) if self._text else None
+            return None if span is None else self._passages.quote(span)
         before = quote.before if self._has(quote.before + quote.exact) else ""
         return replace(
             quote, before=before, after=quote.after if self._has(quote.exact + quote.after) else ""
@@ -42,9 +45,17 @@ class QuoteFilter:
         return state_of(self._db, self._item).cleaned > 0
 
     @cached_property
-    def _texts(self) -> list[str]:
+    def _text(self) -> str:
         now = None if self._files is None else current_text(self._db, self._files, self._item)
-        return [] if now is None else [_letters(plain_prose(now.text)), _letters(now.text)]
+        return "" if now is None else now.text
+
+    @cached_property
+    def _passages(self) -> Passages:
+        return Passages(plain_prose(self._text))
+
+    @cached_property
+    def _texts(self) -> list[str]:
+        return [_letters(plain_prose(self._text)), _letters(self._text)]
 
 
 def _letters(text: str) -> str:

@@ -1,0 +1,224 @@
+"""An erasure or a move to fewer readers lasts, and the edits that missed it stay with their writers."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.pages import MergeRequest
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import RetractRequest
+from tests.support.authoring import hits, refused, seen, text_of
+from tests.support.disk import files_with
+from tests.support.folders import imported, write
+from tests.support.machines import meet
+from tests.support.page import browser_of
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, change, page, wiki
+
+TEXT = "# Router\n\nThe key is qqsesame7.\n\nAsk at the desk.\n\n- [ ] Check\n"
+MOVE = ReadersRequest("board", confirmed=True, others=True)
+
+
+@asynccontextmanager
+async def unaware_of(act, people, *away):
+    """Let the admin act while some members are away, and let those work before they hear of it."""
+    others = [person for person in people if person not in away]
+    await settle()
+    for person in away:
+        await person.stop()
+    await act
+    await settle()
+    for person in others:
+        await person.stop()
+    for person in away:
+        await person.start()
+    yield
+    for person in others:
+        await person.start()
+    for person in people[1:]:
+        await meet(person, people[0])
+    await settle()
+
+
+async def erase_words(admin, words="qqsesame7"):
+    async for _ in admin.daemon.library.items.retract_all(RetractRequest(words=words, circle=CIRCLE)):
+        pass
+
+
+async def events(person):
+    return {line.event for line in (await person.daemon.library.news.news(limit=100, bundled=True)).lines} - {
+        ""
+    }
+
+
+async def drafts(person):
+    return (await person.daemon.library.drafts.listed()).drafts
+
+
+async def titles(person, audience, **wanted):
+    found = await person.daemon.library.items.listed(ListFilter(audience=audience, **wanted))
+    return {item.title: item.item for item in found.items}
+
+
+async def has_secret(person):
+    await person.env.store.erase_traces()
+    return bool(files_with(person.env.store.home, b"qqsesame7"))
+
+
+async def test_an_edit_that_missed_an_erasure_is_hidden_and_becomes_a_draft(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        item = await page(ann, TEXT)
+        async with unaware_of(erase_words(ann), people, ben):
+            await change(ben, item, "[ ]", "[x]")
+            late = await change(ben, item, "desk.", "desk for qqsesame7. %%mine%%")
+
+        for person in people:
+            assert await text_of(person.daemon, item) == TEXT.replace("qqsesame7", "[erased]")
+            assert not await hits(person.daemon, "qqsesame7")
+        assert "late" in await events(ann) and "late-by-you" in await events(ben)
+        assert "late" not in await events(cy)
+        history = await ann.daemon.library.items.history(item)
+        assert [version.hidden for version in history.versions] == ["late", "late", None]
+        assert len((await cy.daemon.library.items.history(item)).versions) == 1
+        for ref in (late.id, f"{item}@4"):
+            assert "qqsesame7" in str(await text_of(ann.daemon, ref))
+            await refused(seen(cy.daemon, ref), ErrorCode.NO_SUCH_ITEM)
+        library = ben.daemon.library
+        await refused(library.items.edit(late.id, EditRequest(restore=True)), ErrorCode.CONFLICT)
+        await refused(library.editing.merge(item, MergeRequest((late.id,)), timeout_s=1), ErrorCode.CONFLICT)
+
+        [draft] = await drafts(ben)
+        assert "desk for [erased]. %%mine%%" in draft.text and "[x]" in draft.text and "qqs" not in draft.text
+        await library.drafts.discard(draft.id)
+        await settle()
+        assert not await drafts(ben) and not await has_secret(cy) and not await has_secret(ben)
+
+
+@pytest.mark.slow
+async def test_no_screen_shows_a_late_version_or_quote(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        item = await page(ann, TEXT)
+        async with unaware_of(erase_words(ann), people, ben):
+            for quote in ("is qqsesame7", "Ask at"):
+                await ben.daemon.library.remarks.comment(item, CommentRequest("Really?", quote=quote))
+            late = await change(ben, item, "Router", "Router qqsesame7")
+        await change(ann, item, "desk", "counter")
+        await settle()
+
+        shown = await seen(cy.daemon, item)
+        assert [comment.quote and comment.quote.exact for comment in shown.comments][1:] == ["Ask at"]
+        assert "qqs" not in str(shown)
+        async with browser_of(cy.daemon) as browser:
+            for path in (
+                "/",
+                "/inbox",
+                *(f"/items/{item}{view}" for view in ("", "/history", "/changes", "/edit")),
+            ):
+                status, screen = await browser.get(path)
+                assert status == 200 and "qqs" not in screen, path
+            assert "qqs" not in (await browser.get(f"/items/{late.id}"))[1]
+        async with browser_of(ben.daemon) as browser:
+            assert "Your edit missed that" in (await browser.get("/inbox"))[1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_joint", [True, False])
+async def test_edits_that_missed_a_move_stay_with_their_writers(tmp_path: Path, is_joint: bool) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
+        item = await page(ann, TEXT)
+        if is_joint:
+            await change(cy, item, "Ask", "Inquire")
+            await change(cy, item, "Inquire", "Call")
+        async with unaware_of(ann.daemon.library.readers.change(item, MOVE), people, ben, cy):
+            await change(cy, item, "desk", "counter")
+            await cy.stop()
+            await change(ben, item, "[ ] Check", "[x] Check twice")
+            await ben.daemon.library.remarks.comment(
+                item, CommentRequest("Why so?", quote="key is qqsesame7")
+            )
+            await cy.start()
+
+        for person in people:
+            assert not await titles(person, CIRCLE) and not await titles(person, CIRCLE, trash=True)
+        [draft] = await drafts(cy)
+        assert draft.item == (await titles(cy, "board"))["Router"] and "counter" in draft.text
+        assert not await titles(cy, "private")
+        assert "missed-edit" in [alert.code for alert in await cy.daemon.faces.report.alerts()]
+        [kept] = (await titles(ben, "private")).values()
+        text = str(await text_of(ben.daemon, kept))
+        assert "Check twice" in text and "Why so?" in text and not await has_secret(ben)
+        assert await events(ben) == {"kept-after-move", *["moved-away"] * is_joint}
+        for request in (EditRequest(restore=True), EditRequest(text=TEXT)):
+            await refused(ben.daemon.library.items.edit(item, request), ErrorCode.RETRACTED)
+
+
+@pytest.mark.slow
+async def test_a_colleagues_files_bring_back_nothing(tmp_path: Path) -> None:
+    files = {f"{name}.md": f"# {name}\n\nOne.\n\nTwo.\n" for name in ("Alone", "Joint", "Gone", "Pasted")}
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest())
+        own = write(tmp_path / "a" / "hr", files | {"Router.md": TEXT})
+        await imported(ann, own, audience=CIRCLE, pages=True)
+        await settle()
+        items, library = await titles(ann, CIRCLE), ann.daemon.library
+        for name in ("Joint", "Gone", "Pasted"):
+            await change(ben, items[name], "One.", "One qqsesame7.")
+        await settle()
+        for name in ("Alone", "Joint"):
+            await library.readers.change(items[name], MOVE)
+        await library.items.retract(items["Gone"], others=True)
+        await erase_words(ann)
+        await settle()
+
+        copy = write(tmp_path / "b" / "hr", files | {"Router.md": TEXT})
+        assert len((await imported(ben, copy, audience=CIRCLE, pages=True, continues=True))["skipped"]) == 4
+        assert len((await imported(ben, copy, audience=CIRCLE, pages=True))["skipped"]) == 4
+        assert set(await titles(ben, CIRCLE)) == {"Pasted", "Router"}
+
+        # A file that never had the words goes on.
+        write(own, {"Pasted.md": files["Pasted.md"] + "\nThree.\n"})
+        await imported(ann, own, audience=CIRCLE, pages=True)
+        assert await text_of(ann.daemon, items["Pasted"]) == "# Pasted\n\nOne [erased].\n\nTwo.\n\nThree.\n"
+        await imported(ben, copy / "Gone.md", audience=CIRCLE, pages=True, again=True)
+        assert "Gone" in await titles(ben, CIRCLE)
+
+
+@pytest.mark.slow
+async def test_an_offline_restore_of_erased_words_is_late_and_stays_so(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ben, TEXT)
+        await change(ben, item, "qqsesame7", "secret")
+        async with unaware_of(erase_words(ann), people, ben):
+            await ben.daemon.library.items.edit(f"{item}@1", EditRequest(restore=True))
+        assert "qqs" not in str(await text_of(ann.daemon, item))
+        assert (await ann.daemon.library.items.retract(item)).act == "trashed"
+        assert "qqs" not in str(await text_of(ann.daemon, item))
+
+
+@pytest.mark.slow
+async def test_two_admins_erase_at_once_and_are_told_to_repeat_one(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        await ann.daemon.social.circles.admin(CIRCLE, CircleRequest(("Ben",)))
+        item = await page(ann, TEXT)
+        async with unaware_of(erase_words(ann), people, ben):
+            await erase_words(ben, "desk")
+        assert "erasure-late" in await events(ann) & await events(ben)
+        await erase_words(ann)
+        await settle()
+        assert await text_of(ben.daemon, item) == TEXT.replace("qqsesame7", "[erased]").replace(
+            "desk", "[erased]"
+        )
