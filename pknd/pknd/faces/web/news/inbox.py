@@ -29,11 +29,12 @@ async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
     return await handler(request)
 
 
-async def read_entries(request: web.Request, item: str) -> None:
-    """Mark the news about an item as read."""
+async def read_entries(request: web.Request, item: str) -> bool:
+    """Mark the news about an item as read, and tell whether there were any."""
     news = request.app[FACE].services.news
-    if is_read(request) and await news.opened(item):
+    if has_news := is_read(request) and await news.opened(item):
         request[UNREAD] = await _count(request)
+    return has_news
 
 
 async def _count(request: web.Request) -> int:

@@ -16,7 +16,7 @@ from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
 from pknd.faces.web.common.usual_readers import usual_readers
 from pknd.faces.web.common.words import measures
-from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.face import FACE, REVISION, Face, digest
 from pknd.faces.web.news.inbox import read_entries
 from pknd.faces.web.news.watching import page_bell
 from pknd.faces.web.pages import documents
@@ -57,6 +57,10 @@ async def _item(request: web.Request) -> web.StreamResponse:
     page = await _comments_page(request)
     try:
         detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
+        if await read_entries(request, detail.item):
+            # A view that is older than this change would ask again at once.
+            request[REVISION] = face.revision()
+            detail = await items.show(ref, fetch=False, timeout_s=0, page=page)
     except DomainError as error:
         # A hint leads to the item that took its place.
         is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
@@ -70,7 +74,6 @@ async def _item(request: web.Request) -> web.StreamResponse:
         claimed=detail.author_claimed,
         own=detail.trust is Trust.SELF,
     )
-    await read_entries(request, detail.item)
     has_changed = await note_read(request, detail)
     document = await documents.document_of(face, detail)
     text = document.text or await formatted(face, detail, has_byline=True)

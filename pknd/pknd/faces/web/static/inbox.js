@@ -10,6 +10,7 @@ let latest = null;
 
 function show(state) {
   latest = state;
+  if (window.navigation?.transition) return;
   const [run, changes] = state.revision.split("-");
   const [shownRun, shownChanges] = document.body.dataset.revision.split("-");
   if (run === shownRun && Number(changes) < Number(shownChanges)) return;
@@ -47,7 +48,9 @@ function listen() {
 }
 
 // All scripts of the view must hear of a change that came while it was on its way.
-document.addEventListener("pkn:view", () => queueMicrotask(() => latest && show(latest)));
+for (const type of ["navigatesuccess", "navigateerror"]) {
+  window.navigation?.addEventListener(type, () => setTimeout(() => latest && show(latest)));
+}
 document.addEventListener("DOMContentLoaded", () => {
   tabs.onmessage = ({ data }) => (data ? show(data) : latest && tabs.postMessage(latest));
   tabs.postMessage(null);
