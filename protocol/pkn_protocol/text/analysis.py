@@ -144,6 +144,9 @@ class Analyser:
         word = word[:WORD_CHARS]
         if word in self._stop_words:
             return None
+        # Most new tokens are known words with other signs or capitals.
+        if (known := self.known.get(word)) and word.isascii() and word.isalnum() and word.islower():
+            return known[0]
         stem = without_accents(self._stemmed(word))
         return stem_hash(stem) if stem else None
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import filterfalse
 from unicodedata import normalize
 
 from pkn_protocol.text.analysis import UNSPACED
@@ -18,10 +19,11 @@ _CYRILLIC = re.compile("[\u0400-\u052f]")
 
 def listed_words(text: str) -> set[str]:
     """The distinct words of a text without accents; none of scripts without spaces."""
-    if text.isascii():
-        return set(_ASCII_WORD.findall(text.lower()))
-    found = set(_WORD.findall(UNSPACED.sub(" ", normalize("NFKC", text))))
-    return {word.lower() if word.isascii() else listed_form(word) for word in found}
+    # Texts repeat their tokens, and most texts have only a few that are not ASCII.
+    tokens = set(text.split())
+    words = set(_ASCII_WORD.findall(" ".join(filter(str.isascii, tokens)).lower()))
+    others = normalize("NFKC", " ".join(filterfalse(str.isascii, tokens)))
+    return words.union(map(listed_form, set(_WORD.findall(UNSPACED.sub(" ", others)))))
 
 
 def listed_form(word: str) -> str:

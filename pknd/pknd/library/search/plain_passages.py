@@ -15,6 +15,8 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 from pknd.library.search.sections import words_around
 
+_MOST_LEAD_CHARS = 120
+"""A later first mark would lie below the two lines that the browser shows."""
 _AFTER_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
 
@@ -73,7 +75,10 @@ def _marked(
             else best_passage(part.text, lang, query, weights, part.matching)
         )
     start, end = (found.start + edge for edge in (*found.marks, (0, 0))[0])
-    return Passage(found.text, found.start, found.marks, target=words_around(plain, start, end))
+    lead = start - found.start
+    cut = found.text.find(" ", lead - _MOST_LEAD_CHARS // 2, lead) + 1 if lead > _MOST_LEAD_CHARS else 0
+    marks = tuple((begin - cut, stop - cut) for begin, stop in found.marks)
+    return Passage(found.text[cut:], found.start + cut, marks, target=words_around(plain, start, end))
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:

@@ -62,6 +62,8 @@ class Findings:
     wanted: Filter
     understood: Understood
     arriving: bool = False
+    is_typing: bool = False
+    """The last word is unfinished. The next key replaces these hits, so they are not rescored."""
     comments: CommentsFound = field(default_factory=dict)
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)

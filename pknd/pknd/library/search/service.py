@@ -188,7 +188,12 @@ class Queries:
         arriving = self._are_items_arriving()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
-        spare = max(_MOST_SPARE, request.limit // 5) if question is None else _MOST_SPARE_BY_MEANING
+        is_typing = request.words_only and request.query.endswith("*")
+        spare = (
+            max(0 if is_typing else _MOST_SPARE, request.limit // 4)
+            if question is None
+            else _MOST_SPARE_BY_MEANING
+        )
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + spare)
 
         def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
@@ -197,7 +202,7 @@ class Queries:
         def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
             index = IndexReader(db)
             found = self._begun(db, index, request, view, withheld)
-            found.text_of, found.variants = text_of, variants
+            found.text_of, found.variants, found.is_typing = text_of, variants, is_typing
             found.question, found.meaning_problem = question, problem
             found.arriving = arriving or has_unread(db)
             self._find(db, index, found, view, withheld, limit)
@@ -242,9 +247,11 @@ class Queries:
             withheld=withheld,
         )
         ranked = partial(ranked_for, query)
-        hits = scored_by_texts(
-            db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted, index=index
-        )
+        hits = ranked()
+        if not found.is_typing:
+            hits = scored_by_texts(
+                db, hits, query, statistics, text_of=text_of, doubted=view.doubted, index=index
+            )
         hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
         hits, found.comments = with_commented(
             db,
