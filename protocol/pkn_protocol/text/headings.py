@@ -57,11 +57,12 @@ def heading_keys(stems: Iterable[int]) -> frozenset[int]:
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
     """Map the keys of some headings' stems to the frequency that their shortest heading gives them.
 
-    Stems of the `title` count already. Otherwise "Security policy" would outrank the page "Security".
+    Stems of a long `title` count once, and those of a short one not again. Otherwise the headings of
+    "Security policy" would lift it above the page "Security".
     """
     return {
-        stem ^ _KEY_BITS: _FREQUENCIES.get(len(stems), 1)
+        stem ^ _KEY_BITS: 1 if stem in title else _FREQUENCIES.get(len(stems), 1)
         for stems in sorted(headings, key=len, reverse=True)
         for stem in stems
-        if stem not in title
+        if stem not in title or len(title) > 2
     }

@@ -75,7 +75,8 @@ def index_passages(
         size = sum(stems.sizes[token : token + tokens])
         if heading:
             seen[heading.lower()] += 1
-            headings.append(set(stems.whole[stem : stem + size]))
+            if heading != title:
+                headings.append(set(stems.whole[stem : stem + size]))
         rows.append((start, token, stem, word, seen[heading.lower()] if heading else 0))
         hashes.append(word_hashes(passage))
         token, stem, word = token + tokens, stem + size, word + len(hashes[-1]) // HASH_BYTES
