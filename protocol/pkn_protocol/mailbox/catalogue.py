@@ -68,6 +68,8 @@ class Entry:
     def is_readable(self, now: int) -> bool:
         """Tell whether a fetch may be tried. The pauses after failures double, up to an hour."""
         pause = min(max(self.failed - self.found, MINUTE_MS // 2), HOUR_MS)
+        if self.status is Status.RUINED:
+            pause = DAY_MS  # It is still here because this machine may not delete it.
         is_pausing = self.failed and is_within(self.failed, pause, now)
         return not (self.missing_since or is_pausing or self.status is Status.FOREIGN)
 

@@ -178,9 +178,13 @@ def plan_deletions(shelf: Shelf) -> list[str]:
         if not file.is_sound:
             if entry.void_since and here.now - entry.void_since >= KEPT_MS:
                 due.add(file.name)
-        elif entry.kind is Kind.NOTICE:
-            if is_own and is_old:
-                due.add(file.name)
+        # The key of an own pack can be lost in a restore. Then no erasure would ever reach that pack.
+        elif (
+            is_own
+            and is_old
+            and (entry.kind is Kind.NOTICE or (entry.kind, entry.status) == (Kind.PACK, Status.LOCKED))
+        ):
+            due.add(file.name)
         # A sync client may carry the writer's deletion before the upload.
         elif not is_own or is_old or entry.kind is Kind.RECEIPT:
             due.update(shelf.replaced_by(file))

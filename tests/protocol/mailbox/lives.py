@@ -225,7 +225,8 @@ class Life(Cloud):
             )
             if any(one.is_forged for one in held):
                 yield "a member took a forged record"
-            for member in members:
+            # As over connections, a machine without the mailbox falls silent if it alone holds its removal.
+            for member in (one for one in members if one.has_mailbox or one.me not in one.team().former):
                 due = [one for one in held if one.id not in gone and log.may_read(member.me, one.epoch)]
                 if member.team(team.id).log.heads != log.heads:
                     yield "members have different changes"

@@ -272,7 +272,10 @@ class Machine:
         if not home.catalogue.changed and not self.waits and state == self._idle:
             return
         self.waits = not self._read_letters() or self._work()
-        self.waits |= any(one.missing_since or one.failed for one in self._entries()) and self.may_write()
+        self.waits |= (
+            any(one.missing_since or one.status is Status.DAMAGED for one in self._entries())
+            and self.may_write()
+        )
         self._idle = None if home.catalogue.changed else state
 
     def shelf(self, circle: str = TEAM) -> Shelf:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import pytest
 
 from pkn_protocol.mailbox import writing
@@ -19,13 +21,13 @@ def frequent_merges(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     "seeds",
     [
-        range(4),
+        (0, 1115, 1759, 1835, 2361),
         pytest.param(range(4, 54), marks=pytest.mark.slow),
         *(pytest.param(range(at, at + 100), marks=pytest.mark.long) for at in range(1000, 3000, 100)),
     ],
     ids=str,
 )
-def test_members_agree_nothing_leaks_erasures_last_and_writing_ends(seeds: range) -> None:
+def test_members_agree_nothing_leaks_erasures_last_and_writing_ends(seeds: Iterable[int]) -> None:
     assert not {seed: failed for seed in seeds if (failed := Life(seed).live())}
 
 
