@@ -61,7 +61,7 @@ def passages_for(
 def _of_batch(
     db: sqlite3.Connection, items: Sequence[Held], query: Query, weights: Sequence[float], text_of: TextOf
 ) -> list[Passage | None]:
-    # Each step runs for all items in turn, which keeps its code in the CPU's cache and saves a third.
+    # Each step runs for all items in turn, which keeps its code in the CPU's cache.
     exact = [*map(sought_phrase, query.phrases[:1]), *sought_codes(query)]
     texts = [text_of(db, held) for held in items]
     indexed = {
