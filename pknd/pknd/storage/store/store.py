@@ -52,8 +52,8 @@ AT_ONCE_BYTES = 64 * 1024 * 1024
 _KEEP_SECONDS = 3.0
 ERASE_SECONDS = 20.0
 """Longest wait for erasure."""
-_MANY_CHANGES = 10_000
-"""The rows that about 1,000 items change. One save of a page with hundreds of links stays far below."""
+_MANY_CHANGES = 4_000
+"""The rows that the last batch of a long sync changes. A save with hundreds of links stays below."""
 
 
 class Store:
