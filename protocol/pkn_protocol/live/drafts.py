@@ -46,7 +46,7 @@ def merge_draft(start: Content | None, present: Content, survivor: Content, *, h
     clean = eraser(start, present, survivor, has_risen=has_risen)
     start, present = start and start.cleaned(clean), present.cleaned(clean)
     try:
-        text = merge_texts(start and start.text, survivor.text, present.text, ("", "")).text
+        text = merge_texts(start.text if start else None, survivor.text, present.text, ("", "")).text
     except TooDifferent:
         known = set(lines_of((start or survivor).text))
         added = (line for line in lines_of(present.text) if line not in known)

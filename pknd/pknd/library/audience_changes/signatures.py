@@ -37,7 +37,8 @@ def plan_annexes(
     if not (earlier or shared_remarks(db, state, 0)):
         return None
     is_section, members = followed_team(people.circles.get(now)) is not None, people.readers(source.id)
-    new = people.readers(now) - set(filter(source.has_past, members)) if is_section else frozenset()
+    with_past = {member for member in members if source.has_past(member)}
+    new = people.readers(now) - with_past if is_section else frozenset()
     audience = now if is_section and (is_agreed or not new) else PRIVATE
     # They hold the signed text, so they must not stay with people who lose the page.
     must_go = audience != PRIVATE or not members <= people.readers(now)

@@ -221,6 +221,7 @@ def services(script: Script, home: Home) -> Services:
         mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,
+        drafts=every,
         items=every,
         editing=every,
         readers=every,

@@ -136,7 +136,7 @@ def listing(name, status=""):
 
 
 async def test_a_throttled_listing_waits_and_follows_its_pages(tmp_path):
-    pages = (207, {"Link": '<?page=2>; rel="next"'}, listing("a")), (207, {}, listing("b"))
+    pages = [(207, {"Link": '<?page=2>; rel="next"'}, listing("a")), (207, {}, listing("b"))]
     async with (
         answering((429, {"Retry-After": "20"}, ""), (503, {}, ""), *pages) as (host, requests),
         opened(f"http://{host}", tmp_path) as place,

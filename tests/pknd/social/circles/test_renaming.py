@@ -34,6 +34,7 @@ async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path,
             compare=remove_chiara,
             tell_admins=network.seats.tell,
             ask_for_copies=network.receipts.hurry,
+            take_unread=network.mailboxes.take_unread,
         )
         with pytest.raises(DomainError, match="is not in aero"):
             await commands.add("aero", CircleRequest(("Chiara",), name="Clara"))
