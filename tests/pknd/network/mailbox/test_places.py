@@ -62,16 +62,14 @@ async def test_a_storage_keeps_lists_and_deletes_files(tmp_path, storage, count)
             assert await failure_of(place.list()) is Failure.GONE
             await place.create()
             await place.create()
-            assert await place.list("files") == {}
             large = os.urandom(3_000_000)
-            await place.write("files/large.pkn", large)
+            await place.write("large.pkn", large)
             sizes = {f"{number}.pkn": number for number in range(count)} | {"ä (1).pkn": 5}
             for name, size in sizes.items():
                 await place.write(name, bytes(size))
-            assert await place.list() == sizes | {".pknignore": 2}
-            assert await place.list("files") == {"large.pkn": len(large)}
-            assert await place.read("files/large.pkn", len(large)) == large
-            assert await place.read("files/large.pkn", len(large) - 1) is None
+            assert await place.list() == sizes | {".pknignore": 2, "large.pkn": len(large)}
+            assert await place.read("large.pkn", len(large)) == large
+            assert await place.read("large.pkn", len(large) - 1) is None
             await place.delete("2.pkn")
             await place.delete("2.pkn")
             assert await place.read("2.pkn", 10) is None
@@ -89,20 +87,21 @@ async def test_a_shared_folder_stays_shared_and_leads_nowhere_else(tmp_path):
     root = drive / "pkn-mailbox"
     async with opened(drive, tmp_path, hours_off=25) as place:
         await place.create()
-        await place.write("files/a.pkn", b"a")
-        assert [(root / name).stat().st_mode & 0o777 for name in ("files", "files/a.pkn")] == [0o770, 0o660]
+        await place.write("a.pkn", b"a")
+        assert [(root / name).stat().st_mode & 0o777 for name in ("", "a.pkn")] == [0o770, 0o660]
         (root / "link.pkn").symlink_to(secret)
-        (root / "out").symlink_to(tmp_path)
+        (root / "files").mkdir()
         os.mkfifo(root / "pipe.pkn")
         (root / ".~pkn-crashed.tmp").write_text("half")
-        assert list(await place.list()) == [".pknignore"] and not list(root.glob("*.tmp"))
+        assert set(await place.list()) == {".pknignore", "a.pkn"} and not list(root.glob("*.tmp"))
         assert [await place.read(name, 99) for name in ("link.pkn", "pipe.pkn", "files")] == [None] * 3
-        assert await failure_of(place.delete("out/secret")) is Failure.DENIED
         await place.write("link.pkn", b"theirs")
         assert secret.read_text() == "mine"
         shutil.rmtree(root)
-        assert await failure_of(place.write("files/b.pkn", b"b")) is Failure.GONE
+        assert await failure_of(place.write("b.pkn", b"b")) is Failure.GONE
         assert not root.exists()
+        root.symlink_to(tmp_path)
+        assert {await failure_of(one) for one in (place.list(), place.delete("secret"))} == {Failure.DENIED}
 
 
 @pytest.mark.needs("namespaces")

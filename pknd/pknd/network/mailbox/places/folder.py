@@ -41,8 +41,8 @@ class Folder:
         await self._run(lambda: _make_folder(self._root))
         await self.write(MARKER, MARKER_TEXT)
 
-    async def list(self, folder: str = "") -> dict[str, int]:
-        return await self._run(lambda: self._list(folder))
+    async def list(self) -> dict[str, int]:
+        return await self._run(self._list)
 
     async def read(self, name: str, most: int) -> bytes | None:
         return await self._run(lambda: _read(self._path(name), most))
@@ -58,18 +58,13 @@ class Folder:
 
     def _path(self, name: str) -> Path:
         """Find a file. Others write in the folder, so a link there must not lead pkn out of it."""
-        path = self._root / name
-        for folder in {self._root, path.parent}:
-            if folder.is_symlink():
-                raise PlaceError(Failure.DENIED, f'"{folder}" is a link', "put a real folder in its place")
-        return path
+        if self._root.is_symlink():
+            raise PlaceError(Failure.DENIED, f'"{self._root}" is a link', "put a real folder in its place")
+        return self._root / name
 
-    def _list(self, folder: str) -> dict[str, int]:
-        path = self._root / folder
-        if not path.is_dir() and self._root.is_dir():
-            return {}
+    def _list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
-        with os.scandir(path) as entries:
+        with os.scandir(self._path("")) as entries:
             for entry in entries:
                 # Another machine is deleting it, or it is another user's leftover.
                 with suppress(FileNotFoundError, PermissionError):
@@ -85,8 +80,6 @@ class Folder:
         return sizes
 
     def _write(self, path: Path, data: bytes) -> None:
-        if path.parent != self._root:
-            _make_folder(path.parent)
         part = path.with_name(f"{_PART_BEGIN}{self._random_bytes(8).hex()}{_PART_END}")
         with Replacement(path, part=part) as new:
             system.share_like_folder(part)

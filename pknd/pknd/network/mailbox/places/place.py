@@ -60,13 +60,13 @@ def overfull(address: str) -> PlaceError:
 
 
 class Place(Protocol):
-    """Files below `ROOT`, named `NAME` or `FOLDER/NAME`. Each call ends in time, or raises `PlaceError`."""
+    """The files in `ROOT`. Each call ends in time, or raises `PlaceError`."""
 
     async def create(self) -> None:
         """Make `ROOT` if it is missing, and prove that it can be written. No other call makes it."""
 
-    async def list(self, folder: str = "") -> dict[str, int]:
-        """List the bare names and the sizes of all files in one folder. A missing subfolder has none."""
+    async def list(self) -> dict[str, int]:
+        """List the names and sizes of all files."""
 
     async def read(self, name: str, most: int) -> bytes | None:
         """Read a file; None if it is missing, no plain file, or longer than `most` bytes."""

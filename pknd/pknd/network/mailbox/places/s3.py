@@ -47,10 +47,9 @@ class S3:
     async def create(self) -> None:
         await self.write(MARKER, MARKER_TEXT)
 
-    async def list(self, folder: str = "") -> dict[str, int]:
+    async def list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
-        prefix = self._prefix + (f"{folder}/" if folder else "")
-        query = {"list-type": "2", "prefix": prefix, "delimiter": "/", "encoding-type": "url"}
+        query = {"list-type": "2", "prefix": self._prefix, "delimiter": "/", "encoding-type": "url"}
         for _ in range(MOST_PAGES):
             reply = await self._request("GET", "", query=query, most=LISTING_BYTES)
             self._server.check(reply)
@@ -59,7 +58,7 @@ class S3:
                 break
             if token is None:
                 # A bucket has no folders, so the mailbox exists while it has a file.
-                if not sizes and not folder:
+                if not sizes:
                     raise place.gone(self._server.address)
                 return sizes
             query["continuation-token"] = token

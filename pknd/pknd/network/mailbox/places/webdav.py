@@ -32,16 +32,14 @@ class WebDav:
         self._digest: tuple[aiohttp.DigestAuthMiddleware, ...] = ()
 
     async def create(self) -> None:
-        await self._make_folder("")
+        await self._make_folder()
         await self.write(MARKER, MARKER_TEXT)
 
-    async def list(self, folder: str = "") -> dict[str, int]:
+    async def list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
-        url = self._folder(folder)
-        for page in range(MOST_PAGES):
+        url = self._root / ""
+        for _ in range(MOST_PAGES):
             reply = await self._request("PROPFIND", url, _QUESTION, LISTING_BYTES)
-            if folder and not page and reply.status in _MISSING:
-                return {}
             self._server.check(reply)
             sizes |= await asyncio.to_thread(self._parse_sizes, reply)
             if len(sizes) > MOST_NAMES:
@@ -67,12 +65,7 @@ class WebDav:
         return reply.body
 
     async def write(self, name: str, data: bytes) -> None:
-        reply = await self._request("PUT", self._root / name, data)
-        # Apache answers 403 where the folder is missing.
-        if reply.status in (*_MISSING, HTTPStatus.FORBIDDEN) and (folder := name.rpartition("/")[0]):
-            await self._make_folder(folder)
-            reply = await self._request("PUT", self._root / name, data)
-        self._server.check(reply)
+        self._server.check(await self._request("PUT", self._root / name, data))
 
     async def delete(self, name: str) -> None:
         reply = await self._request("DELETE", self._root / name)
@@ -82,12 +75,9 @@ class WebDav:
     async def close(self) -> None:
         await self._server.close()
 
-    def _folder(self, name: str) -> URL:
-        return self._root / (f"{name}/" if name else "")
-
-    async def _make_folder(self, name: str) -> None:
-        reply = await self._request("MKCOL", self._folder(name))
-        if not name and reply.status in _MISSING:
+    async def _make_folder(self) -> None:
+        reply = await self._request("MKCOL", self._root / "")
+        if reply.status in _MISSING:
             message = f'the folder "{self._server.address}" does not exist'
             raise PlaceError(Failure.GONE, message, "make it there, or check the address")
         if reply.status != HTTPStatus.METHOD_NOT_ALLOWED:  # It exists.
