@@ -68,6 +68,8 @@ class Receipt:
     """The seats that the signer gives up."""
     last: tuple[str, ...] = ()
     """A leaver's packs, which an admin reads first."""
+    damaged: tuple[str, ...] = ()
+    """The files that the signer asks their holders to post again."""
 
 
 @value_class
@@ -132,8 +134,10 @@ def read_pack(body: Sequence[bytes]) -> Pack:
 
 def write_message(message: Message) -> bytes:
     match message:
-        case Receipt(seen, refused, leaves, last):
-            return write_fields(seen=seen, refused=refused, leaves=[*map(CidLink, leaves)], last=last)
+        case Receipt(seen, refused, leaves, last, damaged):
+            return write_fields(
+                seen=seen, refused=refused, leaves=[*map(CidLink, leaves)], last=last, damaged=damaged
+            )
         case Knock(name, proof, device_record):
             return write_fields(name=name, proof=proof, device=device_record)
         case Refusal(circle, knock, state):
@@ -149,6 +153,7 @@ def read_message(kind: Kind, cover: Cover, body: Sequence[bytes]) -> Message:
                 fields.authors("refused", MOST_CHANGES),
                 fields.records("leaves", MOST_CHANGES),
                 fields.texts("last", MOST_NAMED, NAME_BYTES),
+                fields.texts("damaged", MOST_NAMED, NAME_BYTES),
             )
         if kind is Kind.REFUSAL:
             state = JoinState(fields.integer("state", 0, 255))

@@ -23,7 +23,7 @@ class Status(IntEnum):
     DAMAGED = 1
     """Its bytes do not fit its name, perhaps because it is still being written."""
     RUINED = 2
-    """It was damaged for an hour, with the same size."""
+    """It was damaged for an hour, with the same size. Another machine's copy may be whole."""
     FOREIGN = 3
     """Too large, invalid, or of a later version. It is never read again."""
     LOCKED = 4
@@ -54,6 +54,7 @@ class Entry:
     found: int
     status: Status = Status.UNREAD
     failed: int = 0
+    checked: int = 0
     missing_since: int = 0
     void_since: int = 0
     is_taken: bool = False
@@ -66,10 +67,10 @@ class Entry:
     message: Message | None = None
 
     def is_readable(self, now: int) -> bool:
-        """Tell whether a fetch may be tried. The pauses after failures double, up to an hour."""
-        pause = min(max(self.failed - self.found, MINUTE_MS // 2), HOUR_MS)
-        if self.status is Status.RUINED:
-            pause = DAY_MS  # It is still here because this machine may not delete it.
+        """Tell whether a fetch may be tried. The pauses after failures double."""
+        # Only a part is posted again under the same name.
+        longest = DAY_MS if self.status is Status.RUINED and self.kind is not Kind.PART else HOUR_MS
+        pause = min(max(self.failed - self.found, MINUTE_MS // 2), longest)
         is_pausing = self.failed and is_within(self.failed, pause, now)
         return not (self.missing_since or is_pausing or self.status is Status.FOREIGN)
 

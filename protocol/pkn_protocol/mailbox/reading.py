@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from pkn_protocol.mailbox.catalogue import MINUTE_MS, Entry, Status, is_within
+from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, Entry, Status, is_within
 from pkn_protocol.mailbox.files import Cover, Kind, derive
 from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import is_disputed
 from pkn_protocol.teams.log import ChangeLog
@@ -65,6 +65,19 @@ def unopened(
         return is_ours and entry.lock.body_secrets(keys) is not None
 
     return [one for one in entries if one.kind in kinds and one.is_readable(now) and opens(one)]
+
+
+def files_to_check(entries: Iterable[Entry], device: DeviceId, now: int) -> list[Entry]:
+    """List the own files that are read again each day: no receipt passes between a guest and members."""
+    kinds = (*LETTERS, Kind.KNOCK, Kind.REFUSAL)
+    own = [one for one in entries if one.kind in kinds and one.cover and one.cover.device == device]
+    replaced = {name for one in own if one.cover for name in one.cover.replaces}
+    return [
+        one
+        for one in own
+        if one.name not in replaced and one.is_readable(now)
+        if not is_within(one.checked or one.found, DAY_MS, now)
+    ]
 
 
 def letter_basis(teams: Iterable[Team]) -> bytes:

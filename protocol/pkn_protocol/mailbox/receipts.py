@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from pkn_protocol.mailbox.bodies import Knock, Receipt, Refusal
-from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, is_within
+from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
 from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind
 from pkn_protocol.mailbox.shelf import File, Shelf
 from pkn_protocol.mailbox.writing import posted_records
@@ -35,12 +35,19 @@ def plan_receipt(shelf: Shelf) -> tuple[Cover, Receipt] | None:
     last = sorted(
         one.name for one in sound if leaves and one.cover.author == here.me and one.name not in named
     )
-    if len(own) == 1 and is_within(own[0][0].cover.time, DAY_MS, here.now):
+    damaged = sorted(name for name, one in shelf.entries.items() if one.status is Status.RUINED)[:MOST_NAMED]
+    if (
+        len(own) == 1
+        and own[0][0].name not in shelf.damaged
+        and is_within(own[0][0].cover.time, DAY_MS, here.now)
+    ):
         said = own[0][1]
-        if (said.refused, said.leaves) == (here.refused, leaves) and before.issuperset(seen):
+        names_all = before.issuperset(seen) and set(said.damaged).issuperset(damaged)
+        if names_all and (said.refused, said.leaves) == (here.refused, leaves):
             return None
     replaces = tuple(one.name for one in shelf.own(Kind.RECEIPT))[-MOST_NAMED:]
-    return here.make_cover(replaces), Receipt(tuple(seen), here.refused, leaves, tuple(last[:MOST_NAMED]))
+    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last[:MOST_NAMED]), tuple(damaged))
+    return here.make_cover(replaces), receipt
 
 
 def witnesses(shelf: Shelf) -> list[File]:

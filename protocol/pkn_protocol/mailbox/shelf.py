@@ -147,6 +147,23 @@ class Shelf:
         ]
 
     @cached_property
+    def damaged(self) -> dict[str, int]:
+        """The files that other devices call damaged, each with the time at which that was last found."""
+        return {
+            name: file.entry.found
+            for file, said in sorted(self.receipts, key=lambda one: one[0].entry.found)
+            if file.cover.device != self.here.device
+            for name in said.damaged
+        }
+
+    def needs_part(self, name: str) -> bool:
+        """Tell whether a holder writes a part. Its bytes are always the same, so that loses nothing."""
+        entry = self.entries.get(name)
+        if entry is None or entry.status not in (Status.UNREAD, Status.OPEN):
+            return True
+        return entry.checked < self.damaged.get(name, 0) <= self.here.now
+
+    @cached_property
     def halted_by(self) -> frozenset[AuthorId]:
         """The members who know more changes, and leave this device out of their letter (rule 5)."""
         return frozenset(

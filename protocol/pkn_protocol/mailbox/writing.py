@@ -92,9 +92,8 @@ def plan_letters(shelf: Shelf) -> list[LetterPlan]:
     records = here.records if here.is_member else ()
     digest = derive(b"digest", *sorted(team.log.heads), *records, *(to + b"".join(keys[to]) for to in keys))
     plans = []
-    if [one.cover.digest for one in shelf.current(Kind.LETTER) if one.cover.device == here.device] != [
-        digest
-    ]:
+    current = [one for one in shelf.current(Kind.LETTER) if one.cover.device == here.device]
+    if [one.cover.digest for one in current] != [digest] or current[0].name in shelf.damaged:
         own = sorted(shelf.own(Kind.LETTER), key=lambda one: one.entry.found)[-MOST_NAMED:]
         cover = here.make_cover(tuple(one.name for one in own), digest=digest)
         plans.append(LetterPlan(Kind.LETTER, cover, keys, records))
@@ -118,9 +117,7 @@ def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
     unposted = wanted - posted_records(shelf, [one for one in shelf.packs if one.is_sound])
     replacements = [] if here.is_paused or not here.takes_part else list(_replacements(shelf))
     parts = sorted(
-        one
-        for one in wanted
-        if held[one].is_here and any(name not in shelf.entries for name in held[one].parts or ())
+        one for one in wanted if held[one].is_here and any(map(shelf.needs_part, held[one].parts or ()))
     )
     waits = False
     if not has_turn:
@@ -172,6 +169,9 @@ def plan_deletions(shelf: Shelf) -> list[str]:
     here, due = shelf.here, set[str]()
     if not (shelf.may_write and here.takes_part):
         return []
+    ruined = {
+        name for name, one in shelf.entries.items() if (one.kind, one.status) == (Kind.PACK, Status.RUINED)
+    }
     for file in shelf.files.values():
         entry, is_own = file.entry, file.cover.device == here.device
         is_old = here.now - entry.found >= KEPT_MS
@@ -188,10 +188,12 @@ def plan_deletions(shelf: Shelf) -> list[str]:
         # A sync client may carry the writer's deletion before the upload.
         elif not is_own or is_old or entry.kind is Kind.RECEIPT:
             due.update(shelf.replaced_by(file))
+            if entry.kind is Kind.PACK and not entry.missing_since:
+                due.update(ruined.intersection(file.cover.replaces))
     for entry in shelf.entries.values():
         is_knock = entry.cover and entry.cover.secret in here.team.links
         is_answered = entry.kind is Kind.KNOCK and entry.cover and entry.cover.device == here.device
-        if entry.status is Status.RUINED or (is_knock and (is_answered or here.now - entry.found >= KEPT_MS)):
+        if is_knock and (is_answered or here.now - entry.found >= KEPT_MS):
             due.add(entry.name)
     parts = {
         name for one in shelf.files.values() if not here.is_paused for name in one.entry.contents.erased_parts
@@ -218,12 +220,13 @@ def _postable(shelf: Shelf) -> set[Cid]:
 def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
     spoiled, small = defaultdict(list), defaultdict(list)
     packs = sorted(shelf.packs, key=lambda one: (one.cover.time, one.name))
-    copies = set(_copies(packs, shelf.here.now))
+    copies = set(_copies((one for one in packs if one.name not in shelf.damaged), shelf.here.now))
     for pack in packs:
         contents = pack.entry.contents
         if not pack.entry.is_readable(shelf.here.now) or contents.epoch not in shelf.here.team.epochs:
             continue
-        if any(one not in shelf.here.held for one in contents.erased):
+        is_asked_for = pack.is_sound and pack.name in shelf.damaged
+        if is_asked_for or any(one not in shelf.here.held for one in contents.erased):
             spoiled[contents.epoch].append(pack)
         elif pack.name in copies:
             yield PackPlan(contents.epoch, (), (pack.name,), contents.gone)

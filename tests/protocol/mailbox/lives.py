@@ -288,7 +288,8 @@ class Life(Cloud):
             kept = [one for one in anna.shelf(team.id).files.values() if one.is_sound]
             if is_late and len(kept) > 2 * writing.MERGED * len(team.epochs) + 3 * len(self.machines):
                 yield "too many files stay"
-        if not self.damaged & self.listed:
+        # Damage that no member has noticed cannot be mended.
+        if self.damaged & self.listed <= {name for _, said in anna.shelf().receipts for name in said.damaged}:
             heir = Machine(self, anna.me, has_words=True)
             self.machines.remove(heir)
             heir.sync()

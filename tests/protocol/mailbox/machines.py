@@ -271,6 +271,9 @@ class Machine:
         home.catalogue.note_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
         if not home.catalogue.changed and not self.waits and state == self._idle:
             return
+        for entry in reading.files_to_check(self._entries(), self.device, self.now):
+            if self._is_whole(entry):
+                home.catalogue.put(replace(entry, checked=self.now))
         self.waits = not self._read_letters() or self._work()
         self.waits |= (
             any(one.missing_since or one.status is Status.DAMAGED for one in self._entries())
@@ -310,12 +313,16 @@ class Machine:
             is_leaving=self.has_left and circle == TEAM,
         )
 
+    def _is_whole(self, entry: Entry) -> bool:
+        self.cloud.requests += 1
+        if is_damaged := entry.name in self.cloud.damaged:
+            self.home.catalogue.put(entry.as_damaged(self.now))
+        return not is_damaged
+
     def _fetch(self, entry: Entry, covers: set[bytes]) -> tuple[Entry, File] | None:
         """Open a file as far as this machine's keys allow."""
         file = self.cloud.files[entry.name]
-        self.cloud.requests += 1
-        if entry.name in self.cloud.damaged:
-            self.home.catalogue.put(entry.as_damaged(self.now))
+        if not self._is_whole(entry):
             return None
         has_cover = file.cover.secret in covers or self._slot(file) is not None
         opens = (
@@ -382,13 +389,10 @@ class Machine:
                 shelf = self.shelf(circle)
             for entry in writing.mark_void(shelf):
                 self.home.catalogue.put(entry)
-            self.delivered |= receipts.delivered_records(shelf)
-            self.home.parts |= {
-                name for one in reading.parts_to_fetch(shelf) for name in shelf.here.held[one].parts or ()
-            }
             if shelf.here.is_member and self.me in shelf.here.team.admins:
                 self._administer(shelf)
-            waits |= self._write(self.shelf(circle), has_turn=has_turn)
+        for shelf in map(self.shelf, circles):
+            waits |= self._write(shelf, has_turn=has_turn)
         self._turn.follow(
             self.now, waits=waits, members=len(self.team().people), chance=self.cloud.chance.random()
         )
@@ -432,6 +436,10 @@ class Machine:
         self.write_letters(shelf)
         posting = writing.plan_posting(shelf, has_turn=has_turn)
         for plan in posting.packs:
+            lacking = set(plan.records) - self.home.records.keys()
+            old = [catalogue.entries[name] for name in plan.replaces]
+            if not all(self._is_whole(one) for one in old if lacking & one.contents.records):
+                continue
             known = {
                 one.id: one for name in plan.replaces for one in self.cloud.files[name].records
             } | self.home.records
@@ -439,11 +447,16 @@ class Machine:
             self.put(
                 Kind.PACK, here.make_cover(plan.replaces), log, needs=needs, records=records, gone=plan.gone
             )
-        if receipt := receipts.plan_receipt(Shelf(here, catalogue.entries) if posting.packs else shelf):
+        shelf = Shelf(here, catalogue.entries) if posting.packs else shelf
+        if receipt := receipts.plan_receipt(shelf):
             self.put(Kind.RECEIPT, receipt[0], log, message=receipt[1])
+        self.home.parts |= {
+            name for one in reading.parts_to_fetch(shelf) for name in here.held[one].parts or ()
+        }
         for name in [name for one in posting.parts for name in here.held[one].parts or ()]:
-            if name not in catalogue.entries:
+            if shelf.needs_part(name):
                 self.put(Kind.PART, here.make_cover(), log, name)
+        self.delivered |= receipts.delivered_records(shelf)
         return posting.waits
 
     def write_letters(self, shelf: Shelf) -> None:

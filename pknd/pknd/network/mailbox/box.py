@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, is_within
+from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, Status, is_within
 from pkn_protocol.mailbox.receipts import has_lost_letter
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.team import Team
@@ -181,6 +181,7 @@ class Mailbox:
             self._planned = planned
             return True
         rounds.again_at = None
+        await storage.check_own()
         await self._read_letters()
         if self.waits_until:
             return True
@@ -196,7 +197,8 @@ class Mailbox:
             await rounds.write_last_letter(self.team)
             return False
         await rounds.run(self.teams, began=began)
-        if not (rounds.again_at or storage.catalogue.changed or any(one.failed for one in storage.entries)):
+        retries = any(one.failed and one.status is not Status.RUINED for one in storage.entries)
+        if not (rounds.again_at or storage.catalogue.changed or retries):
             self._planned = stamp, began
         return True
 

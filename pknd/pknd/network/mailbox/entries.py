@@ -14,7 +14,7 @@ from pkn_protocol.mailbox.catalogue import Contents, Entry, Status
 from pkn_protocol.mailbox.files import Cover, Kind, Lock
 from pknd.storage.store.social.mailboxes import saved_entries
 
-_PLAIN = ("size", "found", "failed", "missing_since", "void_since", "is_taken", "basis")
+_PLAIN = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
 
 
 def encode_entry(entry: Entry) -> bytes:

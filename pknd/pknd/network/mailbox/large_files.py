@@ -10,6 +10,7 @@ from functools import partial
 from pkn_protocol.mailbox.catalogue import Entry, Status
 from pkn_protocol.mailbox.files import Kind
 from pkn_protocol.mailbox.parts import PART_BLOCKS, open_part, part_names, seal_part
+from pkn_protocol.mailbox.shelf import Shelf
 from pkn_protocol.records.car import Section
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Payload
@@ -29,9 +30,9 @@ def sealed_in(db: sqlite3.Connection, sealed: Cid) -> Held | None:
     return get_row(db, row[0]) if row else None
 
 
-async def post_parts(env: Environment, storage: Storage, circle: str, sealed: Cid) -> bool:
-    """Write the missing parts of a record's payload. Return False if the store cannot read it."""
-    held = await env.store.read(partial(sealed_in, sealed=sealed))
+async def post_parts(env: Environment, storage: Storage, shelf: Shelf, sealed: Cid) -> bool:
+    """Write the needed parts of a record's payload. Return False if the store cannot read it."""
+    circle, held = shelf.here.team.id, await env.store.read(partial(sealed_in, sealed=sealed))
     if held is None or (payload := payload_of(held.record)) is None:
         return False
 
@@ -50,11 +51,13 @@ async def post_parts(env: Environment, storage: Storage, circle: str, sealed: Ci
         return seal_part(circle, payload, number, blocks) if len(blocks) == len(cids) else None
 
     for number, name in enumerate(part_names(circle, payload)):
-        if name not in storage.catalogue.entries:
+        if shelf.needs_part(name):
             if (data := await env.store.read(partial(seal, number=number))) is None:
                 return False
             await storage.place.write(name, data)
-            storage.catalogue.put(Entry(name, Kind.PART, len(data), env.now(), Status.OPEN))
+            storage.catalogue.put(
+                Entry(name, Kind.PART, len(data), env.now(), Status.OPEN, checked=env.now())
+            )
     return True
 
 

@@ -108,7 +108,9 @@ class Rounds:
         is_done, until = env.monotonic() < until, env.monotonic() + _FILES_SECONDS
         for here, posting in zip(heres, postings, strict=True):
             for cid in posting.parts:
-                if env.monotonic() < until and not await post_parts(env, self._storage, here.team.id, cid):
+                if env.monotonic() < until and not await post_parts(
+                    env, self._storage, self._shelf(here), cid
+                ):
                     self._unreadable.add(cid)
         return is_done and env.monotonic() < until
 

@@ -12,7 +12,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.bodies import Message, read_message, write_message
 from pkn_protocol.mailbox.catalogue import Catalogue, Entry, Status
 from pkn_protocol.mailbox.files import FILE_BYTES, BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
-from pkn_protocol.mailbox.reading import unopened
+from pkn_protocol.mailbox.reading import files_to_check, unopened
 from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -100,6 +100,16 @@ class Storage:
     def reject(self, entry: Entry, error: ValueError) -> None:
         log.event("mailbox.invalid_file", LogLevel.WARNING, file=entry.name, error=str(error))
         self.catalogue.put(Entry(entry.name, entry.kind, entry.size, entry.found, Status.FOREIGN))
+
+    async def check_own(self) -> None:
+        """Find the own files that were damaged in place. The rules then write them again."""
+        now = self._env.now()
+        for entry in files_to_check(self.entries, self._env.keys.device, now):
+            if (data := await self.fetch(entry)) is not None:
+                is_whole = await asyncio.to_thread(name_of, entry.kind, data) == entry.name
+                self.catalogue.put(
+                    replace(entry, failed=0, checked=now) if is_whole else entry.as_damaged(now)
+                )
 
     async def read_messages(self, covers: Collection[bytes]) -> None:
         """Read the new receipts, knocks and refusals into the catalogue."""

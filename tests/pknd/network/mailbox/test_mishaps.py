@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
+from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.mailbox.files import FILE_BYTES, Kind, name_of
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import Folder
@@ -17,6 +18,7 @@ from tests.support.authoring import refused
 from tests.support.homes import back_up, go_back
 from tests.support.machines import readable, write
 from tests.support.settling import settle
+from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE
 
 pytestmark = pytest.mark.slow
@@ -62,12 +64,47 @@ async def test_bad_files_stop_nothing_and_lost_ones_are_posted_again(tmp_path: P
     os.truncate(large, FILE_BYTES + 1)
     async with awake(bruno) as daemon:
         assert readable(bruno) == {"Whole"} and not await alerts(daemon)
+    (later := whole.with_name(name_of(Kind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
     for one in (bruno, anna, anna):
         team.skip(hours=2)
         await visit(one)
+        assert flipped.exists()
     async with awake(bruno):
         assert len(readable(bruno)) == 4
-    assert all(one.exists() for one in (*foreign, large))
+    assert all(one.exists() for one in (*foreign, large, later, cut))
+    assert not flipped.exists()
+
+
+async def test_a_half_synced_file_stays_and_is_read_once_it_is_whole(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna):
+        await write(anna, "Handbook", CIRCLE)
+    [pack] = team.files("pack")
+    pack.write_bytes(bytes(len(whole := pack.read_bytes())))
+    for hours in (2, 40 * 24, 25):
+        await visit(bruno)
+        team.skip(hours=hours)
+    assert pack.exists()
+    pack.write_bytes(whole)
+    async with awake(bruno):
+        assert readable(bruno) == {"Handbook"}
+
+
+async def test_a_guests_damaged_letter_and_a_damaged_part_are_written_again(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    (scan := tmp_path / "scan.bin").write_bytes(os.urandom(1_100_000))
+    async with awake(anna) as daemon:
+        await daemon.library.items.publish(PublishRequest(path=str(scan), audience=CIRCLE))
+    for file in team.files("letter") | team.files("part"):
+        file.write_bytes(file.read_bytes()[::-1])
+    team.skip(hours=25)
+    for one in (anna, bruno, bruno, anna):
+        await visit(one, seconds=70)  # Parts are fetched last, so the next round's receipt names them.
+        team.skip(hours=2)
+    async with awake(bruno):
+        assert rows(bruno, "SELECT complete FROM payload WHERE size > 1000000") == {(1,)}
 
 
 async def test_silent_full_and_gone_storage_each_give_one_alert(tmp_path: Path) -> None:
