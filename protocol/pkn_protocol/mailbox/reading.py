@@ -151,10 +151,16 @@ def pack_basis(here: Standpoint, cover: Cover, lacking: Collection[Cid]) -> byte
 
 def packs_to_retry(shelf: Shelf) -> list[Entry]:
     """List the packs with records that are not held, and about which the store may now say more."""
-    here = shelf.here
+    here, current = shelf.here, {one.name for one in shelf.packs}
+    # A replaced pack is the last trace of its erased records' parts.
+    packs = [
+        one
+        for one in shelf.of_kind(Kind.PACK)
+        if one.name in current or (one.entry.status is Status.OPEN and not shelf.has_taken(one))
+    ]
     return [
         one.entry
-        for one in (shelf.packs if here.is_member and here.takes_part else ())
+        for one in (packs if here.is_member and here.takes_part else ())
         if one.entry.is_readable(here.now)
         and (lacking := shelf.lacking(one.entry))
         and one.entry.basis != pack_basis(here, one.cover, lacking)
