@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest
+from pkn_protocol.control.items import PublishRequest
 from pknd.daemon import Daemon
 from tests.support.inside import Inside
 from tests.support.office import invite
@@ -60,6 +62,12 @@ async def visit(*people: Inside, seconds: float = 3) -> None:
     for one in people:
         async with one.running():
             await settle(seconds)
+
+
+async def publish_file(person: Inside, size: int) -> str:
+    file = person.folder.with_name(f"scan-{size}.bin")
+    file.write_bytes(os.urandom(size))
+    return (await person.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))).item
 
 
 async def alerts(daemon: Daemon) -> list[str]:

@@ -17,9 +17,9 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import thread as pools
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -61,6 +61,16 @@ async def settle(seconds: float = HORIZON_SECONDS) -> None:
     loop = asyncio.get_running_loop()
     assert isinstance(loop, SettlingLoop), "use settling.run in place of asyncio.run"
     await loop.settle(seconds)
+
+
+@contextmanager
+def as_work() -> Iterator[None]:
+    """Count a block as work, so that the clock skips nothing while another process is awaited."""
+    _begin(work := object(), None)
+    try:
+        yield
+    finally:
+        _end(work)
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:

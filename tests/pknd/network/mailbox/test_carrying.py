@@ -8,13 +8,12 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
 from pkn_protocol.records.ids import parse_cid
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.disputes import refusers
-from tests.support.apart import Apart, alerts, awake, visit
+from tests.support.apart import Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused, text_of
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, readable, write
@@ -24,12 +23,6 @@ from tests.support.titles import titles
 from tests.support.wiki import CIRCLE, change, page, wiki
 
 MIB = 1024 * 1024
-
-
-async def publish_file(person: Inside, size: int) -> str:
-    file = person.folder.with_name(f"scan-{size}.bin")
-    file.write_bytes(os.urandom(size))
-    return (await person.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))).item
 
 
 async def names(person: Inside) -> set[str]:
