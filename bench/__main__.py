@@ -22,6 +22,7 @@ DEFAULT = (
     "editor",
     "answers",
     "newcomer",
+    "mailbox",
     "age",
     "growth",
     "search_quality",
