@@ -142,6 +142,8 @@ def _note_likeness(address: str, page: SourcePage) -> None:
     is_telling = "/" in route.strip("/") or site.generator is Generator.WIKI
     if site.generator is Generator.NONE or site.addresses or not route or not is_telling:
         return
+    if slash == "/" and route.partition("/")[0] not in site.path_parts:
+        return
     found = site.at_route(route) if "wikipedia" not in host else None
     if found in site.pages and found and (slash != "/" or route.partition("/")[0] in found.parts):
         page.omissions.append((FORMER, f"https://{host}{slash.rstrip('/')}"))

@@ -71,7 +71,8 @@ _MOST_LEVELS = 20
 
 
 def has_myst(text: str) -> bool:
-    return _SIGN.search(text) is not None
+    # The first look is many times faster.
+    return bool((")=" in text or re.search(ROLE, text)) and _SIGN.search(text))
 
 
 def without_directives(text: str, page: SourcePage, level: int = 0) -> str:

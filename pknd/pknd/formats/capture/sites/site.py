@@ -156,6 +156,11 @@ class Site:
             return self._routes.get(_key(posixpath.normpath(f"/{own}/{target}")))
         return None
 
+    @cached_property
+    def path_parts(self) -> frozenset[str]:
+        """The names of all pages' files and folders."""
+        return frozenset(part for path in self.pages for part in path.parts)
+
     def at_route(self, route: str) -> Path | None:
         """Find the source file for a URL path: `/en/latest/setup/` may give `docs/setup.md`."""
         parts = [part for part in route.split("/") if part]

@@ -30,8 +30,12 @@ _ELEMENT = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
 _RAW = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
 _TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
 _SITE_TAGS = ("<", "{%", "{{<", "{{%", "///", ":::")
+_SITE_BLOCK = re.compile(
+    r"\n(?:[ \t>\ufeff]*+<|\{%|\{\{[<%]|///|:::|(?=[ >]{4}|[ >]*\t)[ \t>*+\d.)-]*+(?:```|~~~|:::|\$\$))"
+)
+"""A tag, or a fence that its indentation may hide from the renderer."""
 _UNINDENTED = re.compile(r"(?m)^\S")
-_MASK = re.compile("\0([0-9]+)\0|(?<![ \t])[ \t]*+\0-([0-9]+)\0")
+_MASK = re.compile("\0(-?[0-9]+)\0")
 """Pattern for masked text's placeholders. The `-N` form is a blank code line, indented like its fence."""
 _SIGNS = re.compile(r"([\\\[\]*_<`|])")
 
@@ -76,7 +80,14 @@ class SourcePage:
         return f"\0{len(self._masks) - 1}\0"
 
     def unmasked(self, text: str) -> str:
-        return _MASK.sub(lambda found: self._masks[int(found[1] or found[2])], text)
+        if "\0" not in text:
+            return text
+        parts = _MASK.split(text)
+        for at in range(1, len(parts), 2):
+            if parts[at][0] == "-":
+                parts[at - 1] = parts[at - 1].rstrip(" \t")
+            parts[at] = self._masks[abs(int(parts[at]))]
+        return "".join(parts)
 
     def without_code(self, text: str, *, has_indented: bool) -> str:
         """Protect code, formulas and hidden comments from conversion by swapping them for placeholders.
@@ -114,6 +125,9 @@ class SourcePage:
 
 def _site_code(text: str, *, has_indented: bool) -> list[Stretch]:
     """List a page's code. Generators read Markdown also within their tags, where it may be indented."""
+    if has_indented and not _SITE_BLOCK.search(f"\n{text}"):
+        # Both readings agree, and the import has made this one already.
+        return code_of(text)
     indented, at, is_in_tag = [], 0, False
     for code in code_of(text) if has_indented and ("    " in text or "\t" in text) else ():
         for line in _UNINDENTED.finditer(text, at, at := code.end):

@@ -21,7 +21,7 @@ _COMMENTS = [
     for begin, end in (
         (r"\{%-?\s*comment\b[^%{}]*%\}", r"\{%-?\s*endcomment\s*-?%\}"),  # Liquid
         (r"\{%-?\s*#", r"%\}"),
-        (r"(?<![$\\{])\{#(?![\w.:-]+(?: [^{}#\n]*)?\})", r"#\}"),  # Jinja, but not a heading's {#id}
+        (r"\{#(?<![$\\{]..)(?![\w.:-]+(?: [^{}#\n]*)?\})", r"#\}"),  # Jinja, but not a heading's {#id}
         (r"\{\{-?\s*/\*", r"\*/\s*-?\}\}"),  # Hugo
         (r"\{\{[<%]\s*comment\s*[>%]\}\}", r"\{\{[<%]\s*/comment\s*[>%]\}\}"),
         (r"\{\{!--", r"--\}\}"),  # Handlebars
@@ -37,7 +37,7 @@ _ATTRIBUTE = re.compile(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
 _FRAMES = ("tabs", "tab", "stepper", "step", "columns", "column", "code", "updates", "update")
 _RENDERED = ("hint", "endhint", "link", "post_url")
 _PLACEHOLDER = re.compile(
-    r"(?<![$\\])\{\{(?!\s*site\.(?:base)?url)[<%-]?\s*/?([^\s{}|(>%]{1,60})[^{}]{0,400}\}\}"
+    r"\{\{(?<![$\\]..)(?!\s*site\.(?:base)?url)[<%-]?\s*/?([^\s{}|(>%]{1,60})[^{}]{0,400}\}\}"
 )
 _SNIPPET = re.compile(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
 _BLOCK = re.compile(r"^([ \t]*)/{3,}(?: *([\w-]+)(?: *\| *(.*))?)?[ \t]*$(?:\n\1 {4}\w+: .*)*", re.MULTILINE)

@@ -24,5 +24,8 @@ def at_signs(text: str) -> list[int]:
     """List the offsets of the `@` signs that may begin a mention such as `@anna`, outside code and URLs."""
     if _SIGN.search(text) is None:
         return []
-    prose = _ADDRESS.sub(lambda address: " " * len(address[0]), without_code(text))
+    prose = "\n".join(
+        _ADDRESS.sub(lambda address: " " * len(address[0]), line) if "@" in line else line
+        for line in without_code(text).split("\n")
+    )
     return [found.start() for found in islice(_SIGN.finditer(prose), MOST_SIGNS)]

@@ -276,6 +276,8 @@ class _Reader:
         """Tell whether a paragraph ends with this line. The next one may continue it without the margins."""
         if (number := number + 1) >= len(self._lines) or not self._lines[number]:
             return True
+        if not self._open and self._lines[number][0].isalpha() and "|" not in self._lines[number]:
+            return False  # No other block begins with a letter.
         depth, rest = self._inside(number)
         left = self._open[depth:]
         if not rest or _ADMONITION in left:

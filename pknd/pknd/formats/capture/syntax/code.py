@@ -14,7 +14,8 @@ from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, DESTINATION, V
 from pknd.formats.capture.syntax.recent import scanned
 
 CODE = (Kind.FENCED, Kind.UNCLOSED, Kind.INDENTED, Kind.FORMULA, Kind.INLINE_CODE)
-_CODE_SIGNS = ("`", "~~~", "    ", "\t", "$", ":::")
+CODE_MARKS = ("`", "~~~", "$", ":::")
+_CODE_SIGNS = (*CODE_MARKS, "    ", "\t")
 _SIGN = re.compile(r"[\\`$<\[\]]")
 _PLAIN = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
 """Prose with nothing but simple links, as most is."""

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Kind, with_line_feeds
-from pknd.formats.capture.syntax.code import CODE, blanked, stretches_of, without_code
+from pknd.formats.capture.syntax.code import CODE, CODE_MARKS, blanked, stretches_of, without_code
 from pknd.formats.capture.syntax.extensions import DESTINATION
 
 _MOST_CHARS = 1000
@@ -101,11 +101,19 @@ def found_links(body: str) -> list[FoundLink]:
     if not _may_link(body):
         return []
     found: list[FoundLink] = []
-    for one in sorted(_found(without_code(body, keeps_elements=True)), key=lambda one: (one.begin, -one.end)):
+    prose = without_code(body, None if _may_link_in_code(body) else (), keeps_elements=True)
+    for one in sorted(_found(prose), key=lambda one: (one.begin, -one.end)):
         # A link inside another link is skipped.
         if one.target and (not found or one.begin >= found[-1].end) and _is_whole(one, body):
             found.append(one)
     return found
+
+
+def _may_link_in_code(body: str) -> bool:
+    """Tell whether code must be looked for. A site's page comes with its code masked, but still indented."""
+    return any(mark in body for mark in CODE_MARKS) or _may_link(
+        "\n".join([line for line in body.split("\n") if "    " in line or "\t" in line])
+    )
 
 
 def _is_whole(link: FoundLink, body: str) -> bool:
