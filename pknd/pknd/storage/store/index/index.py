@@ -7,6 +7,7 @@ record. A removed document is marked and excluded from answers at once. Its post
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
@@ -334,9 +335,15 @@ def _documents(parts: Sequence[Words], public_only: bool) -> Words:
     return distinct(documents_of(entries[are_public(entries)] if public_only else entries))
 
 
-def languages_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, str]:
-    """Map documents to language tags."""
-    return dict(select_in(db, "SELECT doc, lang FROM document WHERE doc IN", list(docs)))  # type: ignore[arg-type]
+def in_other_languages(db: sqlite3.Connection, docs: Sequence[int], langs: Collection[str]) -> list[int]:
+    """Pick the documents whose language has none of some primary subtags."""
+    others = [lang for (lang,) in db.execute("SELECT lang FROM document_total") if primary(lang) not in langs]
+    rows = db.execute(
+        "SELECT doc FROM document WHERE doc IN (SELECT value FROM json_each(?))"
+        " AND lang IN (SELECT value FROM json_each(?))",
+        (json.dumps(docs if others else []), json.dumps(others)),
+    )
+    return [doc for (doc,) in rows]
 
 
 def _clear(db: sqlite3.Connection, rowids: Sequence[int]) -> None:

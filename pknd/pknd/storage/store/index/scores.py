@@ -22,10 +22,9 @@ from pkn_protocol.search.names import MOST_WORDS, WEIGHTS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
 from pkn_protocol.text.headings import HEADING_SHARE
-from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
 from pkn_protocol.values import dataclass, value_class
-from pknd.storage.store.index.index import IndexReader, languages_of
+from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.postings import Codes, Words, classes_of, documents_of, name_of
 
 Scores: TypeAlias = NDArray[np.float64]
@@ -255,17 +254,15 @@ class Matches:
         """Keep only documents with all phrase words."""
         whole = self._so_far()
         kept = np.ones(len(whole.docs), np.bool_)
-        for term in self._query.quoted:
+        # Stop words come last, since they need the language of each document that is left.
+        for term in sorted(self._query.quoted, key=lambda term: bool(stop_languages(term.word))):
             held = np.zeros(len(self._scores), np.bool_)
             held[self._find(term.stems).docs] = True
             lacking = whole.docs[kept & ~held[whole.docs]]
             stop = stop_languages(term.word)
             if stop and len(lacking):
                 # Sketches omit stop words, so only texts in other languages can fail this test.
-                langs = languages_of(self._db, [int(doc) for doc in lacking])
-                lacking = np.array(
-                    [doc for doc, lang in langs.items() if primary(lang) not in stop], np.uint32
-                )
+                lacking = np.array(in_other_languages(self._db, lacking.tolist(), stop), np.uint32)
             kept &= ~are_among(whole.docs, lacking)
         self._touched, self._codes = [whole.docs[kept]], [whole.codes[kept]]
 
