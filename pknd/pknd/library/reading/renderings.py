@@ -20,8 +20,8 @@ from pknd.library.links.tables import current_items
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull, StoreDamaged
 
-_SHARE = 20
-"""The texts take at most this part of the database: about 300 pages of a wiki of 1,000."""
+_SHARE = 40
+"""The texts take at most this part of the database: about 150 pages of a wiki of 1,000."""
 _LEAST_BYTES, _MOST_BYTES = 256 * 1024, 16 * 1024 * 1024
 _ROW_BYTES = 250
 _RENEWAL_MS = 3 * 24 * 3_600_000
