@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Callable
-from functools import lru_cache, partial
+from functools import partial
 from typing import NamedTuple
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
@@ -45,7 +46,7 @@ def sought_codes(query: Query) -> tuple[Sought, ...]:
     return _codes_in(query.text) if len(query.terms) <= _MOST_TERMS else ()
 
 
-@lru_cache(maxsize=1)
+@word_cache(maxsize=1)
 def _codes_in(typed: str) -> tuple[Sought, ...]:
     codes = [code for code in dict.fromkeys(_CODE.findall(wanted_text(typed))) if _NO_WORD.search(code)]
     return tuple(
