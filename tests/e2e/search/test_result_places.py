@@ -95,3 +95,29 @@ def test_a_click_on_a_result_shows_its_passage(chromium: Browser, tmp_path: Path
             visit.page.locator(".results h2 a").click()
             expect(visit.page.locator(".prose").get_by_text(shown)).to_be_in_viewport()
         visit.close()
+
+
+def test_the_end_of_a_very_long_text_is_found(tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    (path := tmp_path / "long.md").write_text(f"# Log\n\n{FILLER * 200}{SECRET} See v7.91.\n")
+    with running(anna):
+        anna.pkn("publish", str(path))
+        for words in ("quince", "quin*", '"opens with the word"', "v7.91"):
+            assert anna.titles(words) == ["Log"], words
+        assert anna.titles('"word with the locker"') == []
+
+
+@pytest.mark.needs("chromium")
+@pytest.mark.needs("model")
+def test_one_click_repeats_a_search_by_meaning(
+    chromium: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pknd.library.search.meaning.model._ANSWER_SECONDS", 60)
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        anna.publish("# Vacation\n\nEach employee has five weeks of paid leave a year.")
+        visit = Visit(chromium, anna)
+        visit.page.goto(urljoin(visit.page.url, "/search?q=How+many+days+off+do+I+get%3F"))
+        visit.page.get_by_role("button", name="Search by meaning").click()
+        expect(visit.page.locator(".results h2 a")).to_have_text("Vacation", timeout=60_000)
+        visit.close()
