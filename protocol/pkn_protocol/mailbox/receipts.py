@@ -32,21 +32,18 @@ def plan_receipt(shelf: Shelf) -> tuple[Cover, Receipt] | None:
     before = {name for _, said in own for name in said.seen}
     seen = [*(one.name for one in others if one.name in before), *new][:MOST_NAMED]
     leaves = tuple(sorted(seat.id for seat, _ in shelf.log.seats(here.me))) if here.is_leaving else ()
-    last = sorted(
-        one.name for one in sound if leaves and one.cover.author == here.me and one.name not in named
-    )
+    posted = {one.name for one in sound if leaves and one.cover.author == here.me}
+    last = sorted(posted.difference(named, shelf.damaged))[:MOST_NAMED]
     damaged = sorted(name for name, one in shelf.entries.items() if one.status is Status.RUINED)[:MOST_NAMED]
-    if (
-        len(own) == 1
-        and own[0][0].name not in shelf.damaged
-        and is_within(own[0][0].cover.time, DAY_MS, here.now)
-    ):
-        said = own[0][1]
-        names_all = before.issuperset(seen) and set(said.damaged).issuperset(damaged)
-        if names_all and (said.refused, said.leaves) == (here.refused, leaves):
+    if len(own) == 1:
+        [(file, said)] = own
+        # A leaver's daily receipt would begin the admin's wait anew.
+        is_good = file.name not in shelf.damaged and (leaves or is_within(file.cover.time, DAY_MS, here.now))
+        names_all = before >= set(seen) and set(said.damaged) >= set(damaged) and set(said.last) >= set(last)
+        if is_good and names_all and (said.refused, said.leaves) == (here.refused, leaves):
             return None
     replaces = tuple(one.name for one in shelf.own(Kind.RECEIPT))[-MOST_NAMED:]
-    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last[:MOST_NAMED]), tuple(damaged))
+    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged))
     return here.make_cover(replaces), receipt
 
 

@@ -114,8 +114,10 @@ def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
     if not shelf.may_write or here.team.writing_tag is None:
         return Posting()
     wanted = _postable(shelf)
-    unposted = wanted - posted_records(shelf, [one for one in shelf.packs if one.is_sound])
-    replacements = [] if here.is_paused or not here.takes_part else list(_replacements(shelf))
+    may_replace = here.takes_part and not here.is_paused
+    standing = [one for one in shelf.packs if one.is_sound and (may_replace or one.name not in shelf.damaged)]
+    unposted = wanted - posted_records(shelf, standing)
+    replacements = list(_replacements(shelf)) if may_replace else []
     parts = sorted(
         one for one in wanted if held[one].is_here and any(map(shelf.needs_part, held[one].parts or ()))
     )
