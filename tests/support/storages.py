@@ -46,7 +46,7 @@ def serving(folder: Path, port: int, *command: object) -> Iterator[None]:
 def rclone_webdav(folder: Path) -> Iterator[str]:
     (folder / "drive" / "Aero Büro").mkdir(parents=True)
     [port] = free_ports(1)
-    options = (f"--addr=127.0.0.1:{port}", f"--user={USER}", f"--pass={PASSWORD}", "--dir-cache-time=0s")
+    options = (f"--addr=127.0.0.1:{port}", f"--user={USER}", f"--pass={PASSWORD}")
     with serving(folder, port, "rclone", "serve", "webdav", "drive", *options):
         yield f"http://{USER}:{PASSWORD}@127.0.0.1:{port}/Aero Büro"
 

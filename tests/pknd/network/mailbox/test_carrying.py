@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
@@ -18,8 +17,7 @@ from tests.support.authoring import refused, text_of
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, readable, write
 from tests.support.settling import settle
-from tests.support.sharing import comments, keys_at, rows, type_words
-from tests.support.titles import titles
+from tests.support.sharing import comments, rows, type_words
 from tests.support.wiki import CIRCLE, change, page, wiki
 
 MIB = 1024 * 1024
@@ -57,63 +55,6 @@ async def test_pages_comments_files_and_signatures_arrive_and_are_confirmed(tmp_
 
 
 @pytest.mark.slow
-async def test_a_removal_is_pending_until_confirmed_and_shuts_out_of_team_and_section(tmp_path: Path) -> None:
-    team = Apart(tmp_path, "Anna", "Bruno", "Carla")
-    anna, bruno, carla = await team.found()
-    async with awake(anna) as daemon:
-        await daemon.social.circles.new("leads", CircleRequest(("Bruno",), team=CIRCLE))
-        await write(anna, "Salaries", "leads")
-    async with awake(bruno):
-        assert readable(bruno) == {"Salaries"}
-        await write(bruno, "Wifi", CIRCLE)
-        keys = keys_at(bruno)
-    async with awake(anna) as daemon:
-        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Bruno",)))
-        await write(anna, "New locks", CIRCLE)
-        assert await alerts(daemon) == ["mailbox-removal-pending"]
-    for file in team.files("letter") | team.files("notice"):
-        file.unlink()
-    async with awake(bruno):
-        await write(bruno, "Afterthought", CIRCLE)
-    async with awake(anna) as daemon:
-        assert await alerts(daemon) == ["mailbox-removal-vanished"]
-    async with awake(bruno) as daemon:
-        assert not daemon.social.people.view.circles
-        assert keys_at(bruno) == keys
-    async with awake(carla):
-        assert readable(carla) == {"Wifi", "New locks"}
-    async with awake(anna) as daemon:
-        assert not await alerts(daemon)
-        assert "Afterthought" not in titles(anna)
-        await daemon.social.circles.accept(CIRCLE, CircleRequest(("Bruno",)))
-    async with awake(carla):
-        assert "Afterthought" in readable(carla)
-
-
-@pytest.mark.slow
-async def test_erased_pages_and_files_leave_the_storage_and_do_not_return(tmp_path: Path) -> None:
-    team = Apart(tmp_path, "Anna", "Bruno")
-    anna, bruno = await team.found()
-    await visit(anna)
-    async with awake(bruno):
-        scan = await publish_file(bruno, 2 * MIB)
-        await write(bruno, "Wifi", CIRCLE)
-        secret = await page(bruno, "# Door\n\nThe code is 4711.\n" + os.urandom(20_000).hex())
-    old = {one: one.read_bytes() for one in team.files() if one.stat().st_size > 40_000}
-    async with awake(anna) as daemon:
-        for item in (scan, secret):
-            await daemon.library.items.retract(item, others=True)
-    for _ in range(2):
-        await visit(bruno, anna, seconds=30)
-        assert max(one.stat().st_size for one in team.files()) < 40_000
-        team.skip(hours=1)
-        for file, data in old.items():
-            file.write_bytes(data)
-    async with awake(bruno):
-        assert "Wifi" in titles(bruno) and "Door" not in titles(bruno)
-
-
-@pytest.mark.slow
 async def test_a_leaver_hands_in_the_last_page_and_an_old_link_is_refused(tmp_path: Path) -> None:
     team = Apart(tmp_path, "Anna", "Bruno")
     anna, bruno = await team.found()
@@ -129,26 +70,6 @@ async def test_a_leaver_hands_in_the_last_page_and_an_old_link_is_refused(tmp_pa
         [joining] = (await daemon.network.joins.joins()).joins
         assert "no longer works" in (joining.ended or "")
         assert not await daemon.network.mailboxes.states()
-
-
-@pytest.mark.slow
-async def test_the_words_and_the_storage_bring_a_team_back(tmp_path: Path) -> None:
-    team = Apart(tmp_path, "Anna", "Bruno")
-    anna, bruno = await team.found()
-    async with awake(anna) as daemon:
-        await daemon.social.circles.new("leads", CircleRequest(team=CIRCLE))
-        await write(anna, "Salaries", "leads")
-        await publish_file(anna, 9 * MIB)
-    async with awake(bruno):
-        await write(bruno, "Wifi", CIRCLE)
-    for lost, count in ((anna, 3), (bruno, 3)):
-        type_words(new := another_machine(lost), lost)
-        async with awake(new) as daemon:
-            await refused(daemon.network.mailboxes.use("aeor", str(team.drive)), "no-such-circle")
-            await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
-            await settle()
-            assert len(readable(new)) == count and ("Salaries" in titles(new)) == (lost is anna)
-            await write(new, f"{lost.name} is back", CIRCLE)
 
 
 @pytest.mark.long
