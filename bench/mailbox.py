@@ -15,7 +15,7 @@ from unittest.mock import patch
 from bench import cpu, mailbox_year
 from bench.daemons import pid_of
 from bench.report import Figure, Skipped, median_of
-from bench.sizes import ROUNDS, sized
+from bench.sizes import sized
 from bench.wiki_pages import Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
@@ -38,7 +38,7 @@ def run() -> Iterator[Figure]:
         work = Path(temporary)
         Pages(Path(named), every=sized(30, 1, 1)).copy_to(work / "pages")
         anna, drive = Node("Anna", work), work / "drive"
-        readers = [Node(f"Reader{number}", work) for number in range(ROUNDS)]
+        readers = [Node(f"Reader{number}", work) for number in range(sized(1, 1, 3))]
         link = _found_team(anna, readers, work / "pages", drive)
         [(count,)] = anna.asked_of_disk(_TEXTS)
         sizes = anna.asked_of_disk(_SIZES)
