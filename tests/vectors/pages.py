@@ -212,6 +212,7 @@ FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
     ("page", "draft", [bytes(8), bytes(20)], [bytes(7), bytes(21), bytes(788)]),
     ("page", "cleaned", [1, 2**48], [-1, 2**48 + 1, True]),
     ("page", "ended", ["erased", "moved"], ["gone", True]),
+    ("page", "annex", [_LINKS[0]], [_LINKS[:1], bytes(36), CidLink(raw_cid(b""))]),
     ("drop", "cleaned", [1], ["1"]),
     ("drop", "ended", ["erased", "moved"], [["moved"]]),
     ("drop", "owner", [bytes(32)], [bytes(33)]),

@@ -232,7 +232,7 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     confirm(question or "Retract for good?", otherwise="nothing was retracted")
     anyway = planned.needs_anyway
     if request.words is not None:
-        return replace(asked, anyway=anyway)
+        return replace(asked, anyway=anyway, shown=planned.shown)
     # Only the items that were shown: an import may have added more since.
     shown = planned.items[:1] if is_one else planned.items
     return replace(asked, items=tuple(one.id for one in shown), paths=(), last_import=False, anyway=anyway)

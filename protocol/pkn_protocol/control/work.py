@@ -244,6 +244,8 @@ class RetractRequest:
     """Erase `words` of letters alone also inside longer words."""
     sections: bool = False
     """Erase `words` also in the sections of `circle` of which the user is an admin."""
+    shown: str | None = None
+    """The `shown` of a dry run with `words`. A page whose hits have changed since is left, and reported."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -306,6 +308,8 @@ class RetractSummary:
     """The sum over all items, with the attachments."""
     left: tuple[WordsLeft, ...] = ()
     """The pages in which a second search found erased words; in a dry run, those that would keep them."""
+    shown: str | None = None
+    """In a dry run with `words`, a token for the hits. Send it back to erase only these."""
 
 
 @dataclass(frozen=True, slots=True)

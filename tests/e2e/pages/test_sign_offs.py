@@ -266,6 +266,35 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
 
 
 @pytest.mark.long
+@pytest.mark.needs("chromium")
+def test_a_signature_is_for_the_page_and_text_that_a_click_showed(team: Team, chromium: Browser) -> None:
+    anna, bruno, _, item = team
+    other = anna.publish("# Fares\n\nUp to 100 euros.\n", *AS_PAGE)
+    for one in (item, other):
+        do(anna, "comment", one, "--please-read")
+    with closing(Visit(chromium, bruno)) as reading:
+        reader = reading.page
+        sign = reader.get_by_role("button", name="I have read this")
+        reader.goto(f"{reader.url}items/{other}")
+        reader.evaluate("window.stayed = true")
+        reader.get_by_role("link", name="Safety rules").first.click()
+        expect(reader.locator("#note")).to_contain_text("Wear a mask")
+        assert reader.evaluate("window.stayed")
+        sign.click()
+        expect(reader.locator(".byline")).to_contain_text("You signed this as read")
+
+        reader.get_by_role("link", name="Fares").first.click()
+        expect(reader.locator("#note")).to_contain_text("100 euros")
+        do(anna, "edit", other, "-", text="# Fares\n\nUp to 900 euros.\n")
+        expect(reader.locator("#note")).to_contain_text("900 euros")
+        sign.click()
+        expect(reader.locator(".prose ins")).to_contain_text("900")
+        assert waiting(bruno) == ["Fares"]
+        sign.click()
+        expect(reader.locator(".byline")).to_contain_text("You signed this as read")
+
+
+@pytest.mark.long
 @pytest.mark.needs("release")
 def test_the_last_release_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path)

@@ -175,6 +175,7 @@ class Deleting:
             attachments=files,
             losses=sum((one.losses for one in told if one.losses), lost_files),
             left=search.left if search else (),
+            shown=" ".join(search.digests) if search and request.dry_run else None,
             warnings=(*(search.warnings if search else problems), *warnings, *[_TOO_MANY] * too_many),
             needs_anyway=too_many,
         )

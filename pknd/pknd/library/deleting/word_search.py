@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import replace
 from functools import partial
+from hashlib import blake2b
 
 from pkn_protocol.amounts import short_list
 from pkn_protocol.control.errors import ErrorCode
@@ -59,6 +59,9 @@ class WordSearch:
             circle.id,
             *(one.id for one in sections if request.sections and view.me in one.admins),
         }
+        self._agreed = None if request.shown is None else set(request.shown.split())
+        self.digests = list[str]()
+        """One for the hits of each page or draft that is to be cleaned."""
         self._problems = list[str]()
         self._left = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
@@ -146,19 +149,31 @@ class WordSearch:
         )
         if found.spared and is_covered:
             self._left.append((circle, left(INSIDE_WORDS, self._shown(found.spared, mask="…"))))
-        goes = can_go and is_covered and not self._is_check
+        goes = can_go and is_covered and bool(found.hits) and self._is_agreed(ref, title, found.hits)
+        goes = goes and not self._is_check
         if found.hits and not goes:
             self._left.append(
                 (circle, left(NOT_CLEANED if is_covered else ELSEWHERE, self._shown(found.hits, mask="…")))
             )
-        return goes and bool(found.hits)
+        return goes
+
+    def _is_agreed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
+        """Tell whether the user's yes covers a page's hits. An edit of its other lines does not matter."""
+        lines = sorted({(one.before, one.words, one.after) for one in hits})
+        self.digests.append(digest := blake2b(repr((ref, lines)).encode(), digest_size=8).hexdigest())
+        if self._agreed is None or digest in self._agreed:
+            return True
+        self._problems.append(f"the hits in {title!r} have changed since you saw them; erase the words again")
+        return False
 
     def _shown(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
         """Hide the words unless the user is about to decide. A script's output often ends in a log."""
         shown, clean = hits[:_MOST_HITS], self._words.masked
         if not self._is_plan:
+            # A hit without words is a quote, which may hold a part of them.
             shown = [
-                replace(one, before=clean(one.before), words=mask, after=clean(one.after)) for one in shown
+                WordHit(one.place, clean(one.before) if one.words else "", mask, clean(one.after))
+                for one in shown
             ]
         more = len(hits) - len(shown)
         return (*shown, *([WordHit("more", f"{more} further lines", "", "")] if more else ()))

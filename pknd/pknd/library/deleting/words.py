@@ -77,7 +77,9 @@ class Words:
         return Traced(text).edited(gaps).text
 
     def masked(self, line: str) -> str:
-        return self._pattern.sub("…", line)
+        """Hide the words in any spelling, also inside longer words."""
+        pieces = sorted(piece for hit in self.hits(line) if not hit.is_spared for piece in hit.pieces)
+        return self._pattern.sub("…", Traced(line).edited((*piece, "…") for piece in pieces).text)
 
     def hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""

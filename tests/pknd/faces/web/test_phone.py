@@ -31,6 +31,7 @@ from pknd.storage.config.settings import parse_value
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, browser_of, published
 from tests.support.settling import settle
+from tests.support.wiki import page as team_page
 
 __all__ = ["anna", "browser"]
 
@@ -256,3 +257,15 @@ def test_the_certificate_suits_phones_and_changes_only_when_it_must(tmp_path):
     assert made.not_valid_after_utc - made.not_valid_before_utc <= timedelta(days=825)
     assert made.signature_algorithm_oid == x509.SignatureAlgorithmOID.ECDSA_WITH_SHA256
     assert x509.OID_SERVER_AUTH in made.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+
+
+@pytest.mark.slow
+async def test_move_changes_no_readers(anna):
+    await anna.daemon.social.circles.new("aero", CircleRequest())
+    await anna.daemon.social.circles.new_section("board", "aero", CircleRequest())
+    move = f"/move?item={await team_page(anna, '# Pay')}"
+    async with phone_of(anna) as phone:
+        status, page = await phone.get(move)
+        assert status == 200 and 'name="to"' not in page
+        status, page = await phone.send(move, move="yes", circle="aero", to="board")
+        assert status == 403 and CLOSED in page

@@ -66,3 +66,31 @@ async def test_a_page_is_signed_as_it_was_read_and_moves_into_a_section_and_back
             shown = (await browser.send(f"/items/{item}/readers", plan=plan, **form))[1]
             assert "Signatures on version 2 of Fares" in shown
             assert (await seen(ann.daemon, item)).audience == there
+
+
+@pytest.mark.slow
+async def test_the_yes_covers_only_the_hits_that_were_shown(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        staff = await page(ann, "# Staff\n\nMark left.\n\nIda stays.\n")
+        plan = (await browser.send("/erase?circle=aero", words="Mark"))[1]
+        [shown] = re.findall(r'name="shown" value="(.*?)"', plan)
+        await change(ann, staff, "Ida", "Eva")
+        late = await page(ann, "# Exams\n\nMark each answer.\n")
+        done = (await browser.send("/erase?circle=aero", words="Mark", shown=shown, sure="yes"))[1]
+        assert "have changed since you saw them" in done
+        assert "[erased] left" in str(await text_of(ann.daemon, staff))
+        assert "Mark each" in str(await text_of(ann.daemon, late))
+
+
+@pytest.mark.slow
+async def test_a_folder_reaches_a_section_by_move(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        item, move = await page(ann, "# Pay\n"), "/move?circle=aero&path=/hr/pay"
+        await browser.send(f"/move?item={item}", folder="hr/pay")
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
+        assert '<option value="board">' in (await browser.get(move))[1]
+        form = {"move": "yes", "circle": "aero", "to": "board", "path": "/hr/pay", "folder": "hr/pay"}
+        [plan] = re.findall(r'name="plan" value="(.*?)"', (await browser.send(move, **form))[1])
+        assert (await seen(ann.daemon, item)).audience == "aero"
+        assert (await browser.send("/folder/readers", plan=plan, **form))[0] == 200
+        assert (await seen(ann.daemon, item)).audience == "board"

@@ -49,3 +49,7 @@ def test_a_hit_stands_in_its_line_and_longer_words_go_only_by_choice() -> None:
         ("The ", "mark", "et grows.", True),
     ]
     assert "The [erased]et" in Words("mark", inside=True).cleaned(text)
+
+
+def test_a_line_for_a_log_hides_every_spelling() -> None:
+    assert Words("pa$$-77").masked("pa$$-77 or /pa%24%24-77") == "… or /…"

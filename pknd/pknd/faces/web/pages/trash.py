@@ -71,8 +71,13 @@ async def _erase_words(request: web.Request) -> web.StreamResponse:
     if request.method != "POST":
         return face.render(request, "erase.html", circle=circle, plan=None, words="")
     fields = await face.form(request)
+    shown = field(fields, "shown") if field(fields, "sure") else None
     wanted = RetractRequest(
-        words=field(fields, "words"), circle=circle, inside_words="inside" in fields, sections=True
+        words=field(fields, "words"),
+        circle=circle,
+        inside_words="inside" in fields,
+        sections=True,
+        shown=shown or None,
     )
     return await _answer(request, wanted, sure=field(fields, "sure"))
 
