@@ -227,6 +227,8 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     else:
         lines = list(described(planned))
         question = _QUESTIONS.get(acts.pop(), "") if len(acts) == 1 else ""
+    if request.words is not None and planned.shown is None:
+        lines.append("the running daemon is older, and erases inside longer words too; restart it first")
     for line in lines:
         click.echo(line, err=True)
     confirm(question or "Retract for good?", otherwise="nothing was retracted")
