@@ -121,7 +121,8 @@ class Deliveries:
     async def of_page(self, item: ItemDetail) -> PageStages:
         # An edited comment keeps the id of its first wording.
         own = {comment.edited or comment.time: comment.id for comment in item.comments if comment.own}
-        if not (own or item.trust is Trust.SELF or item.versions > 1) or not await self.undelivered():
+        is_all_delivered = not self._counts and self._counted_at == self._store.changes.count(*_TOPICS)
+        if is_all_delivered or not (own or item.trust is Trust.SELF or item.versions > 1):
             return _DELIVERED
 
         def work(db: sqlite3.Connection) -> PageStages:
@@ -132,8 +133,8 @@ class Deliveries:
             )
             comments = {
                 own[time]: _NAMES[stage]
-                for time, to, stage in (comment_stages(db) if own else ())
-                if time in own and self._has_readers(to)
+                for time, to, stage in (comment_stages(db, own) if own else ())
+                if self._has_readers(to)
             }
             return PageStages(_NAMES.get(text), _NAMES.get(files), comments)
 

@@ -129,10 +129,14 @@ def stages_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str
     return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
 
 
-def comment_stages(db: sqlite3.Connection) -> list[tuple[int, str, int]]:
-    """List (time, audience, stage) of the comments that wait."""
-    query = f"SELECT time, audience, stage FROM {_ROWS} WHERE stage AND kind = 'comment'"  # noqa: S608
-    return db.execute(query).fetchall()
+def comment_stages(db: sqlite3.Connection, times: Collection[int]) -> list[tuple[int, str, int]]:
+    """List (time, audience, stage) of the user's comments of those times that wait."""
+    return db.execute(
+        "SELECT time, audience, stage FROM record INDEXED BY record_kind"  # noqa: S608
+        " CROSS JOIN undelivered ON record = record.rowid WHERE stage AND kind = 'comment'"
+        f" AND author = (SELECT value FROM setting WHERE key = ?) AND time IN ({','.join('?' * len(times))})",
+        (OWNER.key, *times),
+    ).fetchall()
 
 
 def linked_files(db: sqlite3.Connection, version: Cid) -> list[Cid]:
