@@ -101,7 +101,8 @@ async def test_joining_records_and_files_go_through_the_proxy(anna, proxy, tmp_p
     await anna.daemon.library.items.publish(PublishRequest(path=str(path), title="Film", audience="aero"))
     async with bruno.running() as daemon:
         shown = (await bruno.config.set("proxy", proxy.url)).value
-        assert shown == f"http://ada:***@{proxy.address}"
+        # A script saves the value, and sets it again later.
+        await bruno.config.set("proxy", "off")
         await bruno.config.set("proxy", shown)
         assert (await daemon.network.joins.join(invitation)).circle
         await until_read(bruno, "Film")

@@ -20,7 +20,6 @@ from pknd.storage.config.settings import (
     parse_value,
     read_file,
     shown_value,
-    without_password,
 )
 
 OnChange = Callable[[Config], Awaitable[None]]
@@ -60,9 +59,6 @@ class ConfigFile:
         Raises:
             DomainError: there is no such setting, it cannot have this value, or the file was spoilt.
         """
-        # A form or a script may send back what it was shown.
-        if key == "proxy" and value == self._shown(key).value:
-            value = self.config.proxy
         typed = parse_value(key, value)
         return await self._change(key, typed)
 
@@ -90,9 +86,7 @@ class ConfigFile:
             else SettingSource.DEFAULT
         )
         shown = (self.worked_out(key) or rule.default) if value is None else shown_value(value)
-        return Setting(
-            key, without_password(key, shown), rule.default, source, rule.meaning, rule.needs_restart
-        )
+        return Setting(key, shown, rule.default, source, rule.meaning, rule.needs_restart)
 
     async def _change(self, key: str, value: object) -> Setting:
         async with self._lock:

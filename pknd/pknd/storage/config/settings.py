@@ -57,7 +57,7 @@ class BadValue(DomainError):
     def __init__(self, key: str, value: str, wanted: str) -> None:
         super().__init__(
             ErrorCode.BAD_VALUE,
-            f"{key} cannot be {without_password(key, value)!r}",
+            f"{key} cannot be {_without_password(key, value)!r}",
             f"it may be {wanted}, as in: {SETTINGS[key].example}",
         )
 
@@ -432,7 +432,7 @@ def parse_value(key: str, text: str) -> Any:
         raise BadValue(key, text, rule.wanted) from None
 
 
-def without_password(key: str, text: str) -> str:
+def _without_password(key: str, text: str) -> str:
     """Hide the password in a proxy's address, also in one that is mistyped."""
     return re.sub(r"(?s)^(\w+://)?([^:]*):(?!//).*@", r"\1\2:***@", text) if key == "proxy" else text
 
