@@ -40,6 +40,10 @@ def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool
     cls.__doc__ = cls.__doc__ or f"{cls.__name__}(...)"
     # Only a frozen class may extend a frozen one. The others are frozen below.
     extends = frozen and dataclasses.is_dataclass(cls)
+    own = set(vars(cls))
+    if "__init__" not in own:
+        # Python 3.14.1 cannot add slots to a class without one.
+        cast("Any", cls).__init__ = lambda _: None
     made: Any = dataclasses.dataclass(init=False, eq=False, repr=False, frozen=extends, slots=slots)(cls)
     compared = _getter([one.name for one in fields(made) if one.compare])
 
@@ -55,7 +59,7 @@ def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool
     if frozen:
         methods |= _frozen_methods(made)
     for name, method in methods.items():
-        if name not in vars(cls):
+        if name not in own:
             setattr(made, name, method)
     # Libraries read there what a dataclass can do.
     options = made.__dataclass_params__
