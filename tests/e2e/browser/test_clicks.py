@@ -142,6 +142,27 @@ def test_a_result_opens_at_its_words_and_a_deleted_picture_stays_away(
     assert page.evaluate("() => window.isSame")
 
 
+def test_unsent_words_wait_while_another_page_is_read(whole_chromium: Browser, anna: InsideNode) -> None:
+    write(anna, "# Wing")
+    anna.pkn("comment", write(anna, "# Wax"), "Twice?")
+    settle()
+    page = Visit(whole_chromium, anna).page
+    open_page(page, "Wing")
+    open_page(page, "Wax")
+    page.locator("summary", has_text="Reply").click()
+    page.get_by_label("Your reply").fill("Three times")
+    page.go_back()
+    expect(page.locator("h1")).to_have_text("Wing")
+    page.go_forward()
+    expect(page.get_by_label("Your reply")).to_be_visible()
+    page.get_by_label("Your comment").fill("Unsent words")
+    open_page(page, "Wing")
+    page.evaluate("() => history.back()")
+    expect(page.get_by_role("heading", name="Wax")).to_be_visible()
+    expect(page.get_by_label("Your comment")).to_have_value("Unsent words")
+    expect(page.get_by_label("Your reply")).to_have_value("Three times")
+
+
 def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) -> None:
     """The first page is left within the document, and the second by a whole load."""
     items = [write(anna, f"# {title}\n\nThe code is zebra.") for title in ("Door", "Safe")]
