@@ -19,6 +19,7 @@ from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
 from pkn_cli.output.amounts import count
+from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
@@ -350,6 +351,7 @@ def finish(
             _few(app, [*folder_lines(summary), *continued_lines(summary)])
         say_more(app, summary, asking=asking)
         _say_account(app, summary, pages=pages)
+        note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if asking:
             _offer_retraction(app, summary.left)
     if damaged := [one for one in summary.bundles if one.damage is not None]:

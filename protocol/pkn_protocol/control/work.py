@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.losses import Losses, WordHit, WordsLeft
 from pkn_protocol.control.routes import Request, Result, Stream
 from pkn_protocol.control.stream import StreamEvent
@@ -217,6 +218,8 @@ class ImportSummary:
     """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
     account: ImportAccount | None = None
     """Older daemons give none."""
+    undelivered: tuple[Undelivered, ...] = ()
+    """The user's writing for the audiences of `by_audience` that no other person has yet."""
 
 
 @dataclass(frozen=True, slots=True)

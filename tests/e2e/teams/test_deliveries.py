@@ -41,6 +41,15 @@ def apart(tmp_path):
         yield anna, bruno, page
 
 
+@pytest.mark.slow
+def test_an_import_names_what_no_colleague_has(apart, tmp_path):
+    anna, _, _ = apart
+    for audience in ("aero", "private"):
+        (path := tmp_path / f"{audience}.md").write_text(f"# For {audience}")
+        said = anna.run("import", str(path), "--to", audience).stderr
+        assert ("1 page for aero: on this computer only" in said) == (audience == "aero")
+
+
 def test_commands_name_what_no_colleague_has(apart):
     anna, bruno, page = apart
     assert waiting(anna) == []

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Awaitable
+from collections.abc import AsyncGenerator, Awaitable
+from contextlib import aclosing
 from dataclasses import replace
 from typing import TypeVar
 
@@ -238,8 +239,20 @@ def _finding(router: Router, to: Services) -> None:
 
 
 def _transfer(router: Router, to: Services) -> None:
+    async def import_paths(
+        asked: work.ImportRequest,
+    ) -> AsyncGenerator[work.Progress | work.ImportSummary, None]:
+        async with aclosing(to.work.import_paths(asked)) as events:
+            async for event in events:
+                if isinstance(event, work.ImportSummary) and not event.dry_run:
+                    groups = await to.deliveries.undelivered()
+                    waiting = tuple(group for group in groups if group.audience in event.by_audience)
+                    yield replace(event, undelivered=waiting)
+                else:
+                    yield event
+
     bind = router.bind
-    bind(work.IMPORT, to.work.import_paths)
+    bind(work.IMPORT, import_paths)
     bind(work.VERIFY, to.work.verify)
     bind(folders.FOLDERS, to.folders.listed)
     bind(folders.FOLLOW, to.folders.follow)

@@ -63,6 +63,9 @@ class AllDelivered:
     async def of_record(self, record: str) -> None:
         return None
 
+    async def undelivered(self) -> tuple[()]:
+        return ()
+
     async def at_parting(self) -> tuple[()]:
         return ()
 
