@@ -86,9 +86,16 @@ def test_kills_in_both_parts_of_an_upgrade_change_nothing(tmp_path: Path, schema
     assert not (home / UPGRADE_FILE).exists()
 
 
-def test_one_spoiled_record_does_not_stop_an_upgrade(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "row",
+    [
+        "max(rowid) FROM record WHERE wire",
+        "min(rowid) FROM record WHERE kind IN ('note', 'page') AND NOT head",
+    ],
+)
+def test_one_spoiled_record_does_not_stop_an_upgrade(tmp_path: Path, row: str) -> None:
     path = homes_of(44, tmp_path)[0] / "pkn.db"
     with closing(sqlite3.connect(path)) as db, db:
-        db.execute("UPDATE record SET block = x'ff' WHERE rowid = (SELECT max(rowid) FROM record WHERE wire)")
+        db.execute(f"UPDATE record SET block = x'ff' WHERE rowid = (SELECT {row})")
     with closing(open_database(path)) as db:
         assert db.execute("SELECT count(*) FROM record WHERE signer IS NULL").fetchone() == (1,)

@@ -85,7 +85,11 @@ def _read_record(db: sqlite3.Connection, row: int) -> Held | None:
 def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
     def apply_to_all(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
         for held in batch:
-            apply(db, held)
+            try:
+                apply(db, held)
+            except (RecordError, BadEncoding) as error:
+                # Another record of its item is spoiled.
+                log.event("store.item_unreadable", LogLevel.WARNING, row=held.rowid, error=error)
 
     return apply_to_all
 
