@@ -79,6 +79,7 @@ async def test_a_late_edit_opens_as_a_draft_and_done_takes_it_back(tmp_path: Pat
         await settle(20)
         _, form = await browser.get(f"/items/{item}/edit")
         assert "before your edit arrived" in form and "hunter22" not in form
+        assert "may still have the erased words" in form and "<details open><summary>Its changes" in form
         await submit(browser, form)
         await settle(20)
         assert (await seen(ada.daemon, item)).text == TEXT.replace("First", "Top").replace(
