@@ -81,6 +81,20 @@ def find_ended(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[st
     }
 
 
+def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
+    """Map folders to the hashed titles and names of their items that have ended, or had words erased."""
+    query = (
+        "SELECT item FROM item_state WHERE circle = ? AND state NOT NULL"
+        " AND EXISTS (SELECT 1 FROM record WHERE record.item = item_state.item AND kind = 'drop')"
+    )
+    names = defaultdict[str, set[bytes]](set)
+    for (item,) in db.execute(query, (circle,)).fetchall():
+        if (state := state_of(db, item)).ended or state.cleaned:
+            # The first name of an ended item is its placeholder's.
+            names[state.path or TOP].update(state.names[1:] if state.ended else state.names)
+    return names
+
+
 def continued_source(
     db: sqlite3.Connection, state: ItemState, file: SourceFile, captured: Captured
 ) -> Source:

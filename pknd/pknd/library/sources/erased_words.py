@@ -14,12 +14,13 @@ from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.files import digest_of_content
 from pknd.library.sources.returned_items import may_forget_files
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.drops import drops_of, is_level_proven
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source
 
 ERASED = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
 ENDED = Notice("its page was erased, or moved to other readers", code=NoticeCode.ERASED_WORDS)
+RENAMED = Notice("a page with its title was moved, or had text erased", code=NoticeCode.ERASED_WORDS)
 CHECK_FILE = "check the file, then use import with --again on this file alone"
 
 
@@ -53,5 +54,4 @@ def level_of_file(db: sqlite3.Connection, state: ItemState) -> int | None:
 
     A file's version follows the file's last one, however old, and would otherwise be late each time.
     """
-    drops = drops_of(db, state.item, by_admins=True) if state.level else ()
-    return state.level if any(drop.cleaned == state.level for drop in drops) else None
+    return state.level if is_level_proven(db, state) else None

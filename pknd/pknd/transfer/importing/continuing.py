@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import field
 
+from pkn_protocol.control.steps import Notice
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import former_name, name_key
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.circle_items import continued_source, find_ended, match_files
+from pknd.library.sources.circle_items import continued_source, erased_names, find_ended, match_files
+from pknd.library.sources.erased_words import ENDED, RENAMED
 from pknd.library.sources.files import file_of
 from pknd.library.sources.places import are_other_entries
 from pknd.library.sources.planning import Plan
@@ -41,8 +44,8 @@ class Continuing:
     matched: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
     """Files that become new items, because the user has not said yes."""
-    ended: set[int] = field(default_factory=set)
-    """Files that would bring back an erased or moved page."""
+    held: dict[int, Notice] = field(default_factory=dict)
+    """Files that could bring back erased words or a moved page, with the reason."""
 
 
 def continue_items(
@@ -62,7 +65,9 @@ def continue_items(
         matched = match_files(db, circle, files)
         matches += matched.items()
         if not again:
-            found.ended |= find_ended(db, circle, files) - matched.keys()
+            new = {number: place for number, place in files.items() if number not in matched}
+            found.held |= dict.fromkeys(_find_renamed(survey, new, erased_names(db, circle)), RENAMED)
+            found.held |= dict.fromkeys(find_ended(db, circle, new), ENDED)
     is_copy = _is_newer_copy(db, survey, plans, matches)
     sources = {}
     for number, item in matches:
@@ -97,6 +102,18 @@ def continue_items(
         one.source, one.before, survey.items[number] = source, state.audience, item
         found.matched[number] = said
     return found
+
+
+def _find_renamed(
+    survey: Survey, files: Mapping[int, tuple[str, str]], names: Mapping[str, set[bytes]]
+) -> Iterator[int]:
+    """Select the files whose titles are among the `names` of their folders."""
+    for number, (folder, _) in files.items():
+        if folder in names and not survey.files[number].is_shown:
+            # The writer reads a bad file again, and reports it.
+            with suppress(DomainError, OSError):
+                if former_name(name_key(survey.captured(number).title)) in names[folder]:
+                    yield number
 
 
 def _is_newer_copy(

@@ -30,7 +30,7 @@ from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.filing import file_items
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.sources.erased_words import ENDED, ERASED
+from pknd.library.sources.erased_words import ERASED
 from pknd.library.sources.places import ZIPPED_FOLDERS, canonical
 from pknd.library.sources.planning import Plan, as_page, plan_file
 from pknd.social.circles.read_only import check_writer
@@ -368,10 +368,13 @@ class Importer:
                 confirmed=request.continues,
                 again=request.again,
             )
-            ended = {at: FileNote(shown(planned.new.pop(at).file.path), ENDED) for at in sorted(found.ended)}
-            planned.skipped += ended.values()
+            held = {
+                at: FileNote(shown(planned.new.pop(at).file.path), why)
+                for at, why in sorted(found.held.items())
+            }
+            planned.skipped += held.values()
             kept = {at: said for at, said in found.matched.items() if add(db, survey.files[at]).before}
-            leave_in_place(planned.placing, kept | ended)
+            leave_in_place(planned.placing, kept | held)
             planned.continued = {
                 at: said for at, said in kept.items() if at in planned.new or at in planned.same
             }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.pages.erasures import is_deleted_by_end
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
@@ -29,6 +30,12 @@ def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> l
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY +time, +id"
     records = (decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
     return [read_drop(record) for record in records if not by_admins or has_admin_right(db, record)]
+
+
+def is_level_proven(db: sqlite3.Connection, state: ItemState) -> bool:
+    """Tell whether an admin's drop states the item's level. Any writer can state one in a version."""
+    drops = drops_of(db, state.item, by_admins=True) if state.level else ()
+    return any(drop.cleaned == state.level for drop in drops)
 
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
