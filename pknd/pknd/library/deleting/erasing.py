@@ -23,6 +23,7 @@ from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -47,7 +48,8 @@ class Erasing:
         own = tuple(
             one.record for one in held if one.record.id in state.late and one.record.author == view.me
         )
-        if own and may_edit(state, view):
+        # A writer's false level must not make colleagues delete their history.
+        if own and may_edit(state, view) and await self._store.read(partial(is_level_proven, state=state)):
             await self.write(Erasure(state, Act.TAKEN_BACK, own))
             await self._store.erase_traces()
 

@@ -23,6 +23,7 @@ from pknd.library.versions.successors import kind_after, named_versions, replace
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.lookup import Held
 
 
@@ -114,7 +115,9 @@ def _check(
         )
     check_not_ended(state)
     check_may_edit(state, view)
-    if request.restore or not (request.shown or request.base):
+    # A restore is the cure for a level that a writer has made up.
+    is_cure = request.restore and governs(state, view) and not is_level_proven(db, state)
+    if not is_cure and (request.restore or not (request.shown or request.base)):
         check_not_late(state, named.record)
     if request.kind not in (None, state.kind) and not governs(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
