@@ -149,7 +149,8 @@ class Items:
         self._web_pages = web_pages
         self._bookmarks = BookmarkList(env.store.files)
         self.erasing = Erasing(env, publisher)
-        self.deleting = Deleting(env, publisher, self.erasing, Retracting(env, people, publisher))
+        self.retracting = Retracting(env, people, publisher)
+        self.deleting = Deleting(env, publisher, self.erasing, self.retracting)
         self.old_versions = OldVersions(env, publisher, self.deleting)
         self._clock_warning = clock_warning
 

@@ -124,7 +124,7 @@ class LibraryWing:
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
             "misread": self.misread.run,
             "joins": partial(Joins(env, publisher).run, sync),
-            "kept words": partial(KeptWords(env, publisher).run, sync),
+            "kept words": partial(KeptWords(env, publisher, items.retracting).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,
             "shared versions": self.live.run,

@@ -20,6 +20,9 @@ from pknd.library.deleting.annexes import kept_signatures
 from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.deleting.kept_drafts import kept_drafts
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
+from pknd.library.deleting.narrowing import narrow
+from pknd.library.deleting.retract import Retracting
+from pknd.library.publishing.attachments import Attachment
 from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
@@ -69,10 +72,12 @@ class _Plan:
     missed: Sequence[PrivateDraft]
     late: Sequence[Cid]
     has_moved: bool = False
+    stranded: Sequence[Attachment] = ()
 
 
 class KeptWords:
-    def __init__(self, env: Environment, publisher: Publisher) -> None:
+    def __init__(self, env: Environment, publisher: Publisher, retracting: Retracting) -> None:
+        self._retracting = retracting
         self._env = env
         self._publisher = publisher
         self._is_waiting = False
@@ -141,6 +146,9 @@ class KeptWords:
             forget_saved(db, item, plan.borrowed)
 
         await (self._publisher.write(made, along=finish) if made else self._env.store.write(finish))
+        for file in plan.stranded:
+            await narrow(self._env.store, self._publisher, file, PRIVATE)
+            await self._retracting.alone(file.held)
 
     def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan | None:
         keys, saved = self._env.keys, saved_records(db, item)
@@ -166,6 +174,7 @@ class KeptWords:
             missed,
             edits.state.late,
             edits.has_moved,
+            edits.find_stranded(self._publisher.people),
         )
 
     async def _delete(self, surplus: Cid, first: Cid) -> None:

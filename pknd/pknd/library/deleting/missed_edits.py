@@ -20,6 +20,11 @@ from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.library.deleting.annexes import annexes_of
+from pknd.library.deleting.plans import is_joint
+from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
+from pknd.library.versions.item_text import held_versions
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.private_drafts import (
@@ -35,6 +40,7 @@ from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import Saved
 from pknd.storage.store.records.late_versions import late_versions
+from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import level_of, records_of
@@ -111,6 +117,25 @@ class MissedEdits:
         has_annex = any(held.record.author != me for held in annexes_of(self._db, self._successor))
         seen = (record for cid, record in self._lost.items() if cid in self._seen)
         return safe | {one.id for one in seen if (one.is_item or has_annex) and not self._hidden(one.id)}
+
+    def find_stranded(self, people: PeopleView) -> list[Attachment]:
+        """List the files that only missed edits show, if the user has lost their page."""
+        # A draft of the successor still needs its files.
+        if self._successor is not None or not (self.state.ended or self.has_moved):
+            return []
+        db, versions = self._db, self._history.versions
+        lost = (record for cid, record in self._lost.items() if cid not in self._seen)
+        missed = [record for record in lost if record.is_item and record.by == self._env.keys.device]
+        bases = {cid for version in missed for cid in version.replaces} & self._seen & versions.keys()
+        known = {cid for base in bases for cid in linked_ids(db, versions[base])}
+        stranded = []
+        for file in orphaned_attachments(db, missed):
+            if file.item in known or file.ended or not is_only_attached(db, file):
+                continue
+            if file.owner == people.me and len(file.heads) == 1 and not is_joint(db, people, file):
+                [held] = held_versions(db, file.heads)
+                stranded.append(Attachment(held, body_of(held.record), PRIVATE))
+        return stranded
 
     def _content(self, versions: Sequence[Cid]) -> Content | None:
         """Merge some versions. A single one gets the user's hidden comments back."""

@@ -3,22 +3,31 @@
 from __future__ import annotations
 
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.records.ids import cid_text, parse_cid
+from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.revisions import draft_next
+from pknd.storage.store.records.lookup import get
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.folders import imported, write
-from tests.support.machines import meet
+from tests.support.inside import until_so
+from tests.support.machines import another_machine, join, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -185,6 +194,10 @@ async def test_a_colleagues_files_bring_back_nothing(tmp_path: Path) -> None:
         copy = write(tmp_path / "b" / "hr", files | {"Router.md": TEXT})
         assert len((await imported(ben, copy, audience=CIRCLE, pages=True, continues=True))["skipped"]) == 4
         assert len((await imported(ben, copy, audience=CIRCLE, pages=True))["skipped"]) == 4
+        renamed = write(
+            tmp_path / "c" / "hr", {"a.md": files["Joint.md"], "b.md": files["Gone.md"], "c.md": TEXT}
+        )
+        assert len((await imported(ben, renamed, audience=CIRCLE, pages=True))["skipped"]) == 3
         assert set(await titles(ben, CIRCLE)) == {"Pasted", "Router"}
 
         # A file that never had the words goes on.
@@ -222,3 +235,91 @@ async def test_two_admins_erase_at_once_and_are_told_to_repeat_one(tmp_path: Pat
         assert await text_of(ben.daemon, item) == TEXT.replace("qqsesame7", "[erased]").replace(
             "desk", "[erased]"
         )
+
+
+@pytest.mark.slow
+async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
+        item = await page(ann, TEXT)
+        edit = await change(cy, item, "desk", "counter")
+        await settle()
+        first = (await ben.env.store.read(lambda db: get(db, parse_cid(item)))).record
+        text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
+        forged = draft_next(first, text, (first.id,))
+        await ben.daemon.library.publisher.publish([replace(forged, cleaned=ben.env.now())])
+        await settle(20)
+        assert await text_of(cy.daemon, item) == "Nonsense.\n"
+        [draft] = await drafts(cy)
+        await cy.daemon.library.drafts.discard(draft.id)
+        await settle()
+
+        await ann.daemon.library.items.edit(edit.id, EditRequest(restore=True))
+        await settle()
+        assert await text_of(cy.daemon, item) == TEXT.replace("desk", "counter")
+
+
+@pytest.mark.slow
+async def test_only_the_device_that_wrote_a_late_edit_drafts_it(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item, laptop = await page(ann, TEXT), another_machine(ben)
+        await join(laptop, ben)
+        async with unaware_of(erase_words(ann), people, ben):
+            await change(ben, item, "[ ]", "[x]")
+        async with laptop.running():
+            await meet(laptop, ben)
+            await settle()
+            assert await text_of(laptop.daemon, item) == TEXT.replace("qqsesame7", "[erased]")
+            [draft] = await drafts(ben)
+            assert not await drafts(laptop)
+            await ben.daemon.library.drafts.discard(draft.id)
+            await settle()
+            assert not await has_secret(laptop) and not await titles(laptop, "private")
+
+
+@pytest.mark.slow
+async def test_a_followed_folder_brings_back_nothing(tmp_path: Path) -> None:
+    files = {"Router.md": TEXT, "Wifi.md": "# Wifi\n\nUse qqsesame7.\n", "Pay.md": "# Pay\n\nqqsalary\n"}
+    folder = write(tmp_path / "hr", files)
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest())
+        async for _ in ben.daemon.transfer.folders.follow(FollowRequest(str(folder), CIRCLE, rest_s=0)):
+            pass
+        await settle()
+        await ann.daemon.library.readers.change((await titles(ann, CIRCLE))["Pay"], MOVE)
+        await erase_words(ann)
+        await settle()
+
+        write(folder, {name: text + "\nMore.\n" for name, text in files.items()})
+        (folder / "Wifi.md").rename(folder / "Wireless.md")
+        write(folder, {"Zoo.md": "# Zoo\n"})
+
+        async def has_last_file():
+            return "Zoo" in await titles(ann, CIRCLE)
+
+        await until_so("the last file", has_last_file, True)
+        await settle()
+        assert "Pay" not in await titles(ann, CIRCLE) and not await has_secret(ann)
+
+
+@pytest.mark.slow
+async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
+        item = await page(ann, TEXT)
+        await change(cy, item, "Ask", "Inquire")
+        files = {}
+        async with unaware_of(ann.daemon.library.readers.change(item, MOVE), people, ben, cy):
+            for person in (ben, cy):
+                audience = (await person.env.store.read(lambda db: get(db, parse_cid(item)))).record.audience
+                chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
+                [made] = await person.daemon.library.publisher.publish(
+                    [Draft(chart, audience, is_attached=True)]
+                )
+                files[person.name] = cid_text(made.record.id)
+                await change(person, item, "Check", f"Check ![chart](pkn:{files[person.name]})")
+
+        assert (await seen(ben.daemon, files["Ben"])).audience == "private"
+        assert (await seen(ann.daemon, files["Cy"])).audience == CIRCLE
+        assert not await ann.env.store.read(lambda db: get(db, parse_cid(files["Ben"])))
