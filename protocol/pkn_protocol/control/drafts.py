@@ -13,7 +13,7 @@ class Draft:
     `text` is missing if only the editor can put it together. `diff` compares it with the text that it began
     with. `cause` is the last thing that happened to it: typed, late (a version that missed an erasure),
     dropped (its first text was deleted), erased, moved, cleaned or origin (the page that it copies was erased
-    or moved). `writers` typed in it beside the user.
+    or moved), files or mixed (the rest of a draft whose page is gone). `writers` typed in it beside the user.
     """
 
     id: str

@@ -18,9 +18,11 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.deleting.erasing_words import Finding, circle_items, find_words, hits_in, note_on_folders
 from pknd.library.deleting.gaps import GAP
 from pknd.library.deleting.plans import Act, Erasure
+from pknd.library.deleting.typed import all_text
 from pknd.library.deleting.words import Words
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.drafts import draft_rows, read_tree
 from pknd.storage.store.private_drafts import clean_private_draft, private_drafts
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
@@ -79,6 +81,7 @@ class WordSearch:
             )
             await store.read(partial(self._search_items, items=some))
         await store.read(self._search_drafts)
+        await store.read(self._search_trees)
         for circle in self._searched:
             self._problems += await store.read(partial(note_on_folders, circle=circle, words=self._words))
 
@@ -140,6 +143,20 @@ class WordSearch:
                 self.drafts[draft.id] = RetractedItem(
                     ref, title, label, 0, act=Act.CLEANED.value, notes=(note,), hits=self._shown(found.hits)
                 )
+
+    def _search_trees(self, db: sqlite3.Connection) -> None:
+        """Name the drafts of release 0.4 with the words. Only an editor can turn their steps into text."""
+        cleaned = {one.id for one in self.drafts.values()}
+        for row in (one for one in draft_rows(db) if one.drops is not None):
+            state, ref = state_of(db, row.item), cid_text(row.item)
+            if state.circle in self._searched and ref not in cleaned and (tree := read_tree(db, row.number)):
+                found = hits_in(self._words, [("draft", text) for text in all_text(tree)])
+                title = f"{self._words.cleaned(state.wording.title)} (draft)"
+                self._goes(ref, title, state.circle or "", found, can_go=False)
+                if found.hits:
+                    self._problems.append(
+                        f"{title!r} is from pkn 0.4: discard it, or open it and erase again"
+                    )
 
     def _goes(self, ref: str, title: str, circle: str, found: Finding, *, can_go: bool) -> bool:
         """Tell whether the words are to be erased in a page, and note those that stay."""

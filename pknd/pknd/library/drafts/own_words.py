@@ -5,20 +5,32 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from pkn_protocol.live.batches import Batch, joined
+from pkn_protocol.live.drafts import Content
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base import log
 from pknd.library.deleting.kept_drafts import kept_typing
+from pknd.library.deleting.typed import typed_text
 from pknd.library.live.page import Page, remaining_text
+from pknd.library.live.point import note_of
 from pknd.library.live.stored import load_drafts
-from pknd.library.live.typed import typed_text
 from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.private_drafts import (
+    Base,
+    Cause,
+    PrivateDraft,
+    draft_files,
+    move_draft_files,
+    private_draft,
+    put_private_draft,
+)
 from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.kept_copies import first_copy, note_copy
 from pknd.storage.store.records.lookup import decoded
@@ -51,15 +63,55 @@ async def keep_words(
     return made[0].record.id if made else copy
 
 
-def _plan(
-    db: sqlite3.Connection, env: Environment, item: Cid, passages: Sequence[str]
-) -> tuple[Draft | None, Cid | None, Record | None]:
+def _ending(db: sqlite3.Connection, env: Environment, item: Cid) -> tuple[Record | None, str | None, bool]:
+    """Find the deleting record, the surviving title, and whether the user meant her draft to go."""
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
     order = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, one) for one in (*later_items(db, item), item)]
     title = next((one.wording.title for one in states if one.heads and not one.ended), None)
     # An admin who erases a whole page here means its draft too.
     is_meant = title is None and order is not None and (order.kind, order.by) == (DROP, env.keys.device)
+    return order, title, is_meant
+
+
+def known_start(db: sqlite3.Connection, draft: PrivateDraft, base: Base) -> Content | None:
+    """Find the text that a draft began with. Release 0.4 kept it only in the tree of a shared draft."""
+    if base.content is not None:
+        return base.content
+    for start in (one.tree.start for one in load_drafts(db, base.item)):
+        if set(start.versions) == set(base.versions):
+            return Content(start.title, tuple(start.tags), start.text)
+    # The typing up to this text is kept from its steps.
+    since = note_of(draft).get("since")
+    return replace(draft.present, text=since) if isinstance(since, str) else None
+
+
+def rest_id(draft: PrivateDraft) -> str:
+    return f"rest{draft.id[-60:]}"
+
+
+def keep_rest(
+    db: sqlite3.Connection, env: Environment, item: Cid, draft: PrivateDraft, *, is_mixed: bool
+) -> None:
+    """Make a new draft of all that the note cannot take: files, and a text that only its writer can sort.
+
+    Unlike a note, a draft stays out of search, exports and the user's other machines.
+    """
+    *_, is_meant = _ending(db, env, item)
+    if is_meant or not (is_mixed or draft_files(db, draft.id)):
+        return
+    name = rest_id(draft)
+    present, cause = (draft.present, Cause.MIXED) if is_mixed else (Content("Files of a draft"), Cause.FILES)
+    if (old := private_draft(db, name)) is None or not old.stamp:
+        rest = PrivateDraft(name, None, present, env.now(), cause, place="/write", fields={"to": PRIVATE})
+        put_private_draft(db, rest)
+    move_draft_files(db, draft.id, name)
+
+
+def _plan(
+    db: sqlite3.Connection, env: Environment, item: Cid, passages: Sequence[str]
+) -> tuple[Draft | None, Cid | None, Record | None]:
+    order, title, is_meant = _ending(db, env, item)
     if is_meant or not passages:
         return None, None, order
     note = kept_typing(item, title, passages)

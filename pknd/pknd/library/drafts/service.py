@@ -17,7 +17,7 @@ from pkn_protocol.records.model import ENDED_ERASED
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.drafts.listing import STEPS, described, described_tree, unsaved_trees
-from pknd.library.drafts.own_words import keep_words
+from pknd.library.drafts.own_words import keep_rest, keep_words, known_start, rest_id
 from pknd.library.drafts.rebasing import Fate, Rebasing, origin_of
 from pknd.library.items import Items
 from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
@@ -159,6 +159,8 @@ class Drafts:
     def _delete(self, db: sqlite3.Connection, outcome: Outcome) -> None:
         self._release(db, outcome)
         stored.delete_private_draft(db, outcome.draft.id)
+        if outcome.draft.cause is Cause.MIXED:
+            erasure_needed(db)
 
     async def end(self, outcome: Outcome) -> None:
         """Delete a draft that was published or discarded, and take back the late versions behind it."""
@@ -179,13 +181,24 @@ class Drafts:
 
     async def keep_own_words(self, outcome: Outcome, item: Cid) -> Cid | None:
         """End a draft whose page is gone. Return the private note with the user's words, if she had any."""
-        start, present = outcome.start and outcome.start.content, outcome.draft.present
-        # Without a start nothing tells the user's words from the page's, and hers must not be lost.
-        passages = [] if outcome.is_spent else await asyncio.to_thread(own_words, start or Content(), present)
+        draft, base = outcome.draft, outcome.start
+        start = await self._env.store.read(lambda db: known_start(db, draft, base) if base else None)
+        passages: list[str] = []
+        if start is not None and not outcome.is_spent:
+            passages = await asyncio.to_thread(own_words, start, draft.present)
+
+        def delete(db: sqlite3.Connection) -> None:
+            keep_rest(db, self._env, item, draft, is_mixed=start is None and not outcome.is_spent)
+            if base is not None and base.content is not None:
+                self._release(db, outcome)
+            stored.delete_private_draft(db, draft.id)
+
         self.items.discard(cid_text(item))
-        return await keep_words(
-            self._env, self._publisher, item, passages, partial(self._delete, outcome=outcome)
-        )
+        return await keep_words(self._env, self._publisher, item, passages, delete)
+
+    async def rest_of(self, draft: PrivateDraft) -> PrivateDraft | None:
+        """Find the new draft that `keep_own_words` has left of one."""
+        return await self._env.store.read(lambda db: stored.private_draft(db, rest_id(draft)))
 
     async def discard(self, name: str, form: Form | None = None) -> Draft:
         """Discard a draft. `form` is its open editor, which may have more typing than was saved."""

@@ -41,6 +41,8 @@ class Sweeping:
         self._env, self._publisher, self._items = env, publisher, items
         self._live, self._drafts = live, drafts
         self._waits: list[float] = []
+        self._stuck: set[Cid] = set()
+        """Files that could not be taken back. The next start tries again."""
 
     async def run(self) -> None:
         store = self._env.store
@@ -130,7 +132,7 @@ class Sweeping:
         """Take back the files that were shared in the editor, and that no version or draft shows."""
 
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
-            if not (files := stored.early_files(db, item)):
+            if not (files := set(stored.early_files(db, item)) - self._stuck):
                 return {}
             used = {file: True for file in files if linking_items(db, file)}
             if self._live.is_open(item) or unsaved_trees(db, self._page(db, item)):
@@ -148,6 +150,8 @@ class Sweeping:
             except DomainError as error:
                 if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
                     log.failure("draft.file_stays", error)
+                    self._stuck.add(file)
+                    continue
             await self._env.store.write(partial(stored.forget_early_file, file=file))
 
 

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import sqlite3
-from contextlib import suppress
 from dataclasses import field
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.channel.codec import Stage, decode_message, encode_message
-from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.channel.codec import encode_message
 from pkn_protocol.live.batches import Clock
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
-from pknd.storage.store.drafts import DraftRow, Standing, draft_entries, draft_rows, save_draft
+from pknd.storage.store.drafts import DraftRow, Standing, draft_rows, read_tree, save_draft
 
 
 @dataclass(slots=True, eq=False)
@@ -54,17 +52,8 @@ def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
     """Read the drafts of an item, oldest first."""
     found = []
     for row in draft_rows(db, item):
-        messages = []
-        for entry in draft_entries(db, row.number):
-            # A repair copies entries unchecked.
-            with suppress(ChannelError, TypeError):
-                messages.append(decode_message(entry, Stage.OPEN).message)
-        if not messages or not isinstance(messages[0], m.Begin):
+        if (tree := read_tree(db, row.number)) is None:
             continue
-        tree = Tree(messages[0].start)
-        for run in messages:
-            if isinstance(run, m.Steps):
-                tree.add(run.parent, run.batches)
         saved = len(tree.order), row.standing
         found.append(
             StoredDraft(

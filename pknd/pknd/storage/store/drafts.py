@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from enum import IntEnum
 
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.codec import Stage, decode_message
+from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.live.batches import Clock, joined, read_clock, write_clock
+from pkn_protocol.live.tree import Tree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
@@ -63,9 +68,19 @@ def _ids(data: bytes) -> tuple[Cid, ...]:
     return tuple(Cid(data[at : at + _ID_BYTES]) for at in range(0, len(data), _ID_BYTES))
 
 
-def draft_entries(db: sqlite3.Connection, number: int) -> list[bytes]:
-    query = "SELECT entry FROM live_entry WHERE draft = ? ORDER BY position"
-    return [entry for (entry,) in db.execute(query, (number,))]
+def read_tree(db: sqlite3.Connection, number: int) -> Tree | None:
+    messages = []
+    for (entry,) in db.execute("SELECT entry FROM live_entry WHERE draft = ? ORDER BY position", (number,)):
+        # A repair copies entries unchecked.
+        with suppress(ChannelError, TypeError):
+            messages.append(decode_message(entry, Stage.OPEN).message)
+    if not messages or not isinstance(messages[0], m.Begin):
+        return None
+    tree = Tree(messages[0].start)
+    for run in messages:
+        if isinstance(run, m.Steps):
+            tree.add(run.parent, run.batches)
+    return tree
 
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:

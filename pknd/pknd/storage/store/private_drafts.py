@@ -31,6 +31,10 @@ class Cause(StrEnum):
     """It is a copy of a page that was since moved or erased, or had words erased."""
     CLEANED = "cleaned"
     """The user erased words in the draft itself."""
+    FILES = "files"
+    """It has the files of a draft whose page is gone."""
+    MIXED = "mixed"
+    """Its page is gone, and no start tells the user's words from the page's."""
 
 
 @value_class
@@ -182,6 +186,11 @@ def read_draft_file(db: sqlite3.Connection, draft: str, name: str) -> bytes | No
 
 def put_draft_file(db: sqlite3.Connection, draft: str, name: str, data: bytes, *, is_chosen: bool) -> None:
     db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", (draft, name, is_chosen, data))
+
+
+def move_draft_files(db: sqlite3.Connection, draft: str, to: str) -> None:
+    """Hand files to another draft, whose text need not name them."""
+    db.execute("UPDATE OR REPLACE draft_file SET draft = ?, chosen = 1 WHERE draft = ?", (to, draft))
 
 
 def keep_draft_files(db: sqlite3.Connection, draft: str, names: Collection[str]) -> None:

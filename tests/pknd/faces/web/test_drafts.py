@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ from tests.support.forms import submit
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.links import on_disk
-from tests.support.live import apart
+from tests.support.live import apart, editor
 from tests.support.page import browser_of, part_of
 from tests.support.photos import photo
 from tests.support.settling import settle
@@ -141,3 +142,50 @@ async def test_drafts_outlast_a_restore_and_a_new_role_until_they_end(tmp_path: 
             assert part_of(await submit(browser, (await browser.get("/write"))[1]), "note").xpath(".//img")
             [draft] = await drafts(ben)
             assert "no drafts" in (await browser.send("/drafts/discard", draft=draft.id))[1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["files", "shared in 0.4", "alone in 0.4"])
+async def test_an_ended_page_leaves_files_and_no_note_with_its_text(tmp_path: Path, kind: str) -> None:
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
+        item, typed = await page(ada, TEXT), {"text": f"{TEXT}\nMy remark\n"}
+        _, form = await browser.get(f"/items/{item}/edit")
+        if kind == "files":
+            await submit(browser, form, ("carp.png", photo("PNG")), later="1", **typed)
+        else:
+            typed |= {"start": "", "live": json.dumps({"since": TEXT}) if "shared" in kind else ""}
+        await change_audience(ada.daemon, item, "private")
+        await settle(30)
+        view = await submit(browser, form, **typed)
+        await settle(20)
+        assert "My remark" in view
+        if kind == "alone in 0.4":
+            assert "cannot tell your words" in view and "private note" not in view
+            await browser.send("/drafts/discard", draft=(await drafts(ben))[0].id)
+        elif kind == "files":
+            assert "files are under Drafts" in view
+            _, form = await browser.get(f"/write?draft={(await drafts(ben))[0].id}")
+            assert "carp" in await submit(browser, form)
+        await settle(20)
+        assert not await drafts(ben) and not on_disk(ben, b"hunter22")
+
+
+@pytest.mark.slow
+async def test_erasing_cleans_an_open_form_and_names_a_tree_of_0_4(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ada") as (ada,), browser_of(ada.daemon) as browser:
+        item, old, typed = await page(ada, TEXT), await page(ada, "# Old\n"), f"{TEXT}\nTry pike77 now\n"
+        async with editor(ada, old) as typist:
+            await settle()
+            for at, key in enumerate("pike77", 1):
+                piece = {"content": [{"type": "text", "text": key}]}
+                typist.type(
+                    json.dumps({"steps": [{"stepType": "replace", "from": at, "to": at, "slice": piece}]})
+                )
+                await settle()
+        await ada.env.store.write(lambda db: db.execute("UPDATE live_draft SET drops = 0").rowcount)
+        _, form = await browser.get(f"/items/{item}/edit")
+        await submit(browser, form, text=typed, later="1")
+        request = RetractRequest(words="pike77", circle=CIRCLE)
+        assert "Old (draft)" in str([one async for one in ada.daemon.library.items.retract_all(request)][-1])
+        await submit(browser, form, text=typed)
+        assert (await seen(ada.daemon, item)).text == typed.replace("pike77", "[erased]")

@@ -33,6 +33,9 @@ _HAPPENED = {
     Cause.MOVED: "This page was moved while you wrote, and has other readers now.",
     Cause.ORIGIN: "The page that you copied was moved or erased, or had words erased, while you wrote.",
     Cause.CLEANED: "You have erased words in this draft.",
+    Cause.FILES: "You had added these files to a page that was then moved or erased.",
+    Cause.MIXED: "The page of this draft was moved or erased, and pkn cannot tell your words from the page's."
+    " Delete all but your own, or discard the draft.",
 }
 
 
@@ -136,4 +139,6 @@ async def after_its_page(face: Face, outcome: Outcome) -> tuple[str, list[str]]:
     fates = {"moved": "was moved to a place that you cannot read", "erased": "was erased"}
     said = f"The page {fates.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
     kept = " Your own words are in this private note." if note else ""
+    if rest := await face.services.drafts.rest_of(outcome.draft):
+        kept += f" Your {'files are' if rest.cause is Cause.FILES else 'text is'} under Drafts."
     return f"/items/{cid_text(note)}" if note else "/drafts", [f"{said} Nothing was published.{kept}"]

@@ -47,6 +47,13 @@ def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remai
     return _replayed(batches, is_wanted, without_erased)
 
 
+def all_text(tree: Tree) -> list[str]:
+    """List a draft's starting text, and the passages that its writers have typed."""
+    tips = filter(None, (tree.head, tree.loose()))
+    typed = (text for tip in tips for text in _replayed(tree.batches(tree.branch(tip)), lambda _: True, str))
+    return [tree.start.title, *tree.start.tags, tree.start.text, *typed]
+
+
 def _replayed(
     batches: list[Batch], is_wanted: Callable[[Batch], bool], clean: Callable[[str], str]
 ) -> list[str]:
