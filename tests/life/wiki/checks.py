@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from functools import partial
+from itertools import product
 
 from pkn_cli.client import path_of
-from tests.life.wiki.team import BOARD, CIRCLE, MARKER, Team, ask, is_member, is_released, show
+from tests.life.wiki.team import BOARD, CIRCLE, MARKER, Team, ask, drafts_of, is_member, is_released, show
 from tests.support.harness import wait_for
 
 _SAME = ("title", "text", "folder", "heads", "shown", "trashed", "tags")
@@ -19,12 +20,16 @@ def meet(team: Team) -> None:
 
     def holds() -> bool:
         broken[:] = [*_differences(team), *_lost_lines(team), *_wrong_watches(team), *_misplaced_quotes(team)]
+        broken.extend((*_unwanted_words(team), *_wrong_drafts(team)))
         return not broken
 
     try:
         wait_for("the wiki to agree", holds)
     except AssertionError:
         raise AssertionError(broken) from None
+    for page in (one for one in team.pages if one.late or one.erased_from is not None):
+        words = all_words(team.admin, seen) if (seen := show(team.admin, page.id)) else ""
+        page.late, page.erased_from = {line for line in page.lines if line not in words}, None
 
 
 def check_secrecy(team: Team) -> None:
@@ -34,6 +39,7 @@ def check_secrecy(team: Team) -> None:
             word for word, one in team.secrets.items() if one.is_erased and node.name not in one.keepers
         }
         unwanted = set() if is_released(node) else unwanted
+        unwanted |= {line for line, writer in (team.typed | team.unshared).items() if writer is not node}
         joined = team.without_past.get(node.name, -1)
         unwanted |= {line for page in team.pages if page.written_at < joined for line in page.lines}
         if not is_member(node, BOARD):
@@ -58,6 +64,35 @@ def all_words(node, seen) -> str:
 def watched_by(node) -> set[str]:
     """List the ids of a member's watched pages, and the paths of the folders."""
     return {one["item"] or one["folder"] for one in ask(node, "GET", "watches")["watched"]}
+
+
+def _unwanted_words(team: Team):
+    """Look for erased, discarded and unpublished words in the shown texts."""
+    unwanted = dict.fromkeys(team.typed, "unpublished") | dict.fromkeys(team.discarded, "discarded")
+    for word, one in team.secrets.items():
+        # An old release can merge a late version back.
+        if one.was_found and "Old" not in one.keepers:
+            unwanted[word] = "erased"
+    # The admin's peers see the same as she does.
+    readers = [one for one in team.members if one is team.admin or one.name in team.without_past]
+    for node, page in product(readers if unwanted else (), team.pages):
+        words = all_words(node, seen) if (seen := show(node, page.id)) else ""
+        for word in unwanted.keys() & MARKER.findall(words):
+            yield f"{node.name} sees the {unwanted[word]} {word} in {page.id}: {words}"
+
+
+def _wrong_drafts(team: Team):
+    for node in team.peers if team.typed or team.discarded else ():
+        drafted = _drafted(node)
+        for line in team.discarded.intersection(MARKER.findall(drafted)):
+            yield f"the discarded {line} is in a draft of {node.name}"
+        for line in (line for line, writer in team.typed.items() if writer is node):
+            if drafted.count(line) > 1 or not (line in drafted or _finds(node, line)):
+                yield f"{node.name} typed {line} once, and has the drafts {drafted}"
+
+
+def _drafted(node) -> str:
+    return "\n".join(one["text"] or "" for one in drafts_of(node))
 
 
 def _wrong_watches(team: Team):
@@ -122,14 +157,15 @@ def _lost_lines(team: Team):
     for page in team.pages:
         seen = show(team.admin, page.id)
         words = "" if seen is None else all_words(team.admin, seen)
-        found = MARKER.findall((seen and seen["text"]) or "")
+        found = [one for one in MARKER.findall((seen and seen["text"]) or "") if one not in team.secrets]
         yield from (f"{line} stands twice in {seen['text']}" for line in set(found) if found.count(line) > 1)
         for line, writer in page.lines.items():
             if line in words or (page.deleted_by is not None and line in team.forgotten):
                 continue
             if page.deleted_by is None:
-                is_cleaned = any(one.page is page and one.is_erased for one in team.secrets.values())
-                if is_cleaned and (writer not in members or _keeps(members[writer], page, line)):
+                # Nobody can ask a leaver.
+                homes = (one for one in team.members if one.name == writer)
+                if page.may_be_late(line) and all(_keeps(one, page, line) for one in homes):
                     continue
                 yield f"{line} by {writer} has left {page.id}: {words}"
             elif writer != page.deleted_by and writer in members and not _keeps(members[writer], page, line):
@@ -137,7 +173,7 @@ def _lost_lines(team: Team):
 
 
 def _keeps(node, page, line: str) -> bool:
-    if node.asked_of_disk("SELECT 1 FROM private_draft WHERE instr(present, ?)", line):
+    if line in _drafted(node):
         return True
     # The id of a moved page leads on, also into the trash.
     return _finds(node, line) or ((seen := show(node, page.id)) is not None and line in all_words(node, seen))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 from tests.life.wiki.checks import meet
-from tests.life.wiki.steps import need, note_rewrite, refusable
+from tests.life.wiki.steps import add_line_to, begin_page, need, note_deleted, note_rewrite, refusable
 from tests.life.wiki.team import CIRCLE, NothingToDo, Team, ask, is_released, show
-from tests.support.harness import Node
+from tests.support.harness import Node, wait_for
 
 _GONE = ("conflict", "no-such-item", "retracted")
 
@@ -78,6 +78,54 @@ def export_record(team: Team, at: Node) -> None:
     file.write_bytes(content[:at_byte] + bytes([content[at_byte] ^ 1]) + content[at_byte + 1 :])
     refused = stranger.run("verify", str(file))
     assert refused.returncode != 0 and "Traceback" not in refused.stderr, at_byte
+
+
+def delete_signed_text(team: Team, at: Node) -> None:
+    """A writer retracts or drops a text that the admin has signed, and may not have heard of that."""
+    admin, at = team.admin, team.one_of(one for one in team.peers if one is not team.admin)
+    team.start(at)
+    begin_page(team, at)
+    meet(team)
+    page, is_offline, retracts = team.pages[-1], team.chance.random() < 0.5, team.chance.random() < 0.5
+    if is_offline:
+        at.kill()
+    for act in ("requests", "signatures"):
+        ask(admin, "POST", "items", page.id, "sign-offs", act, shown=[page.id])
+    if not is_offline:
+        wait_for("the signature to arrive", lambda: _proof_of(at, page.id)["signatures"] == 1)
+    earlier = _kept_files(admin)
+    team.tell(at, f"{'retracts' if retracts else 'drops'} the signed {page.id}{' offline' * is_offline}")
+    with team.offline(at) if is_offline else nullcontext():
+        if retracts:
+            [done] = ask(at, "POST", "retract", items=[page.id])["items"]
+            assert bool(done.get("archived")) != is_offline, done
+        else:
+            add_line_to(team, at, page, show(at, page.id))
+            team.forgotten |= page.lines_by(at)
+            ask(at, "DELETE", "items", page.id, "history")
+    if retracts and is_offline:
+        note_deleted(team, page, at)
+    meet(team)
+    file = team.folder / f"signatures-{team.step}.jsonl"
+    if is_offline:
+        wait_for("the asker to keep the signatures", lambda: bool(_kept_files(admin) - earlier))
+        [kept] = _kept_files(admin) - earlier
+        admin.run("get", kept, "--output", str(file)).check_returncode()
+    else:
+        file.write_bytes(_proof_of(admin, page.id)["content"].encode())
+    marks = Node("Auditor", team.folder).pkn("verify", str(file))["marks"]
+    assert [one["key"] for one in marks if one["mark"] == "read"] == [admin.id]
+
+
+def _proof_of(node: Node, first_version: str):
+    with refusable("conflict", "no-such-item"):
+        return node.control.get(f"/v1/items/{first_version}/sign-offs/proof", (("version", first_version),))
+    return {"signatures": 0}
+
+
+def _kept_files(node: Node) -> set[str]:
+    items = node.control.get("/v1/items", (("audience", "private"),))["items"]
+    return {one["item"] for one in items if one["title"].startswith("Signatures on")}
 
 
 def _waiting(node: Node):

@@ -18,6 +18,7 @@ from tests.life.wiki.team import (
     Secret,
     Team,
     ask,
+    drafts_of,
     is_member,
     is_released,
     show,
@@ -90,7 +91,7 @@ def move(team: Team, at: Node) -> None:
     to = team.one_of(_FOLDERS)
     team.tell(at, f"moves {page.id} to {to}")
     if is_released(at):
-        page.written_at = team.step
+        note_rewrite(team, at, page)
     if team.chance.random() < 0.3 and seen["folder"] != "/" and not is_released(at):
         ask(at, "POST", "tree", "move", folder=seen["folder"], circle=CIRCLE, to=f"/renamed{team.step}")
     else:
@@ -130,13 +131,13 @@ def retract(team: Team, at: Node) -> None:
     need(all(one["own"] for one in seen["contributors"]) and seen["decides"])
     team.tell(at, f"retracts {page.id}")
     if not ask(at, "POST", "retract", items=[page.id], archive=True)["items"][0].get("archived"):
-        _deleted(team, page, at)
+        note_deleted(team, page, at)
 
 
 def erase_words(team: Team, at: Node) -> None:
     word = team.one_of(word for word, one in team.secrets.items() if not one.is_erased)
     team.start(team.admin)
-    _erase(team, word)
+    erase(team, word)
 
 
 def erase_page(team: Team, at: Node) -> None:
@@ -144,7 +145,7 @@ def erase_page(team: Team, at: Node) -> None:
     page, _ = team.page_at(team.admin, trashed=None, circle=CIRCLE)
     need(page not in team.pages[:2])
     team.tell(team.admin, f"erases {page.id}")
-    _deleted(team, page, team.admin)
+    note_deleted(team, page, team.admin)
     ask(team.admin, "POST", "retract", items=[page.id], others=True)
 
 
@@ -160,7 +161,7 @@ def move_to_board(team: Team, at: Node) -> None:
         lines = {line: writer for line, writer in page.lines.items() if line in words}
         team.pages.append(Page(moved["published"]["item"], BOARD, lines, written_at=team.step))
         team.pages[-1].watchers = page.watchers & {"Ann", "Ben"}
-        _deleted(team, page, admin)
+        note_deleted(team, page, admin)
 
 
 def stop(team: Team, at: Node) -> None:
@@ -191,6 +192,7 @@ def leave(team: Team, at: Node) -> None:
     leaver = team.one_of(one for one in team.members if one.name == "Cy")
     leaver.kill()
     team.members.remove(leaver)
+    _lose_typing(team, leaver, but=set())
     team.tell(leaver, "is removed")
     readers = [one for one in team.members if one.process is not None and not is_released(one)]
     for page in team.pages:
@@ -250,7 +252,7 @@ def back_up(team: Team, at: Node) -> None:
     team.tell(at, "makes a backup")
     team.backups[at.name] = team.folder / f"{at.name}-{team.step}.backup"
     team.watched_then[at.name] = {one.id for one in team.pages if at.name in one.watchers}
-    team.lines_then[at.name] = {line for one in team.pages for line in one.lines}
+    team.lines_then[at.name] = {line for one in team.pages for line in one.lines} | team.typed.keys()
     at.pkn("backup", str(team.backups[at.name]))
 
 
@@ -259,9 +261,12 @@ def restore(team: Team, at: Node) -> None:
     # Only what has reached a colleague can come back. Kept words are private, and go with the home.
     meet(team)
     team.tell(at, "restores the backup")
+    _lose_typing(team, at, but=team.lines_then[at.name])
     for page in team.pages:
         if page.deleted_by is not None or page.circle == BOARD:
             page.lines = {line: who for line, who in page.lines.items() if who != at.name}
+        for line in page.late & page.lines_by(at):
+            del page.lines[line]
         team.forgotten |= page.lines_by(at) - team.lines_then[at.name]
         page.watchers.discard(at.name)
         page.watchers |= {at.name} if page.id in team.watched_then[at.name] else set()
@@ -272,16 +277,26 @@ def restore(team: Team, at: Node) -> None:
         one.keepers.add(at.name)
     team.start(at)
     at.pkn("status", "--review", "--yes")
+    # The backup also has the drafts that were published or discarded since.
+    for draft in drafts_of(at):
+        if team.typed.keys().isdisjoint(MARKER.findall(draft["text"] or "")):
+            with refusable("no-such-item"):
+                ask(at, "DELETE", "drafts", draft["id"])
     meet(team)
+
+
+def _lose_typing(team: Team, at: Node, *, but: set[str]) -> None:
+    team.tabs = [one for one in team.tabs if one.node is not at]
+    team.typed = {line: who for line, who in team.typed.items() if who is not at or line in but}
 
 
 def erase_all_secrets(team: Team) -> None:
     """Erase again what late versions have brought back, as the admin is told to."""
     for word in team.secrets:
-        _erase(team, word)
+        erase(team, word)
 
 
-def _erase(team: Team, word: str) -> None:
+def erase(team: Team, word: str) -> None:
     secret, admin = team.secrets[word], team.admin
     team.tell(admin, f"erases {word}")
     with team.alone(admin):
@@ -291,6 +306,11 @@ def _erase(team: Team, word: str) -> None:
                 {one["id"] for one in known["versions"] if show(admin, one["ref"])["text"]} if known else ()
             )
             secret.keepers |= {who for version, who in secret.versions.items() if version not in held}
+        seen = show(admin, secret.page.id)
+        if seen and seen["item"] == secret.page.id:
+            words = all_words(admin, seen)
+            secret.was_found |= word in words
+            secret.page.erased_from = secret.page.erased_from or words
         secret.is_erased, secret.page.written_at = True, team.step
         ask(admin, "POST", "retract", words=word, circle=CIRCLE)
 
@@ -318,7 +338,7 @@ def note_rewrite(team: Team, at: Node, page: Page) -> None:
         one.keepers |= {at.name} if one.page is page else set()
 
 
-def _deleted(team: Team, page: Page, by: Node) -> None:
+def note_deleted(team: Team, page: Page, by: Node) -> None:
     page.deleted_by, page.written_at = by.name, team.step
     # Co-writers keep the whole text, and an admin the history of a moved page.
     for one in team.secrets.values():

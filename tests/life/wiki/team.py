@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pkn_client
 from pkn_cli.client import path_of
+from tests.life.wiki.tabs import Tab
 from tests.support.harness import Node, wait_for
 from tests.support.inside import Inside
 from tests.support.released import ReleasedNode
@@ -42,6 +43,10 @@ def show(node, ref):
         return None
 
 
+def drafts_of(node):
+    return [] if is_released(node) else ask(node, "GET", "drafts")["drafts"]
+
+
 @dataclass
 class Thread:
     id: str
@@ -62,6 +67,13 @@ class Page:
     threads: list[Thread] = field(default_factory=list)
     signatures: list[tuple[str, str, list[str]]] = field(default_factory=list)
     """Each signer's name and key, and the versions that they read."""
+    erased_from: str | None = None
+    """The admin's text at the first erasure of words since the last meeting."""
+    late: set[str] = field(default_factory=set)
+    """The lines that missed an erasure before the last meeting, and were not published again."""
+
+    def may_be_late(self, line: str) -> bool:
+        return line in self.late or (self.erased_from is not None and line not in self.erased_from)
 
     def lines_by(self, node: Node) -> set[str]:
         return {line for line, writer in self.lines.items() if writer == node.name}
@@ -75,6 +87,8 @@ class Secret:
     versions: dict[str, str] = field(default_factory=dict)
     """The versions that have it, with their writers."""
     is_erased: bool = False
+    was_found: bool = False
+    """It had reached the admin's text when she erased it."""
 
 
 class Team:
@@ -96,6 +110,13 @@ class Team:
         """All lines at each member's backup."""
         self.forgotten: set[str] = set()
         """Lines whose version their writer dropped, or lost by a restore. An erasure need not keep them."""
+        self.has_release = with_release
+        self.tabs: list[Tab] = []
+        self.typed: dict[str, Node] = {}
+        """The unpublished lines that their writers must still have."""
+        self.discarded: set[str] = set()
+        self.unshared: dict[str, Node] = {}
+        """The discarded lines that no version ever had, with their writers."""
 
     @property
     def peers(self) -> list[Node]:
@@ -139,6 +160,14 @@ class Team:
         finally:
             for process in others:
                 process.send_signal(signal.SIGCONT)
+
+    @contextmanager
+    def offline(self, node: Node):
+        """Run a member who is switched off, without any news reaching them."""
+        with self.alone(node):
+            node.start()
+            yield
+            node.kill()
 
     def one_of(self, choices):
         if not (listed := list(choices)):

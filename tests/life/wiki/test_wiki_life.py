@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.life.wiki import draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
-from tests.life.wiki.sign_off_steps import approve, ask_to_read, export_record, sign
+from tests.life.wiki.sign_off_steps import approve, ask_to_read, delete_signed_text, export_record, sign
 from tests.life.wiki.steps import STEPS, begin_page, erase_all_secrets
 from tests.life.wiki.team import NothingToDo, Team
 from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
@@ -33,6 +34,18 @@ LONG_STEPS = {
     write_together: 2,
 }
 """Further steps with their shares. The short life has no time for them."""
+DRAFT_STEPS = {
+    draft_steps.open_editor: 5,
+    draft_steps.type_on: 2,
+    draft_steps.press_done: 2,
+    draft_steps.discard_in_editor: 1,
+    draft_steps.leave_draft: 3,
+    draft_steps.resume_draft: 2,
+    draft_steps.discard_draft: 2,
+    draft_steps.type_through_an_erasure: 2,
+    draft_steps.miss_an_erasure: 2,
+    delete_signed_text: 2,
+}
 
 
 def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
@@ -42,18 +55,22 @@ def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
             begin_page(team, one)
         meet(team)
         team.chance.shuffle(steps)
+        taken = Counter[str]()
         for team.step, step in enumerate(steps, 1):
             # Members who are off tend to stay so.
             at = min(team.members, key=lambda one: team.chance.random() + 0.3 * (one.process is None))
             team.start(at)
             with suppress(NothingToDo):
                 step(team, at)
+                taken[step.__name__] += 1
             if team.step % STEPS_BETWEEN_MEETINGS == 0:
                 meet(team)
         meet(team)
         erase_all_secrets(team)
         meet(team)
+        draft_steps.publish_all_drafts(team)
         check_secrecy(team)
+        print(f"steps taken: {dict(taken)}")
 
 
 @pytest.mark.longest
@@ -76,4 +93,12 @@ def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
 def test_a_life_of_watching_signing_and_writing_together(tmp_path: Path, seed: int) -> None:
     """Half of the steps are of these, so that they meet each other."""
     steps = [*STEPS, *LONG_STEPS, *Counter(LONG_STEPS).elements()]
+    live(tmp_path, seed, steps, with_release=seed % 2 == 0)
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("seed", LONG_SEEDS[:3])
+def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int) -> None:
+    steps = [*STEPS, ask_to_read, sign, *Counter(DRAFT_STEPS).elements()]
     live(tmp_path, seed, steps, with_release=seed % 2 == 0)
