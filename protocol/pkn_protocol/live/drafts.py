@@ -15,6 +15,8 @@ _LEAST_CHARS = 4
 """No shorter words can be erased."""
 _AROUND_CHARS = 24
 """The text on each side of a gap by which its place is found in an earlier text."""
+_LEAST_WORDS_AROUND = 3
+"""With fewer words around a gap, as in "Call [erased]", a lone writer's new lines match it by chance."""
 _MOST_GAPS = 64
 _MOST_PHRASE_CHARS = 200
 _WORD = re.compile(r"\w+")
@@ -38,12 +40,15 @@ class Content:
         return Content(clean(self.title), tags, clean(self.text))
 
 
-def merge_draft(start: Content | None, present: Content, survivor: Content, *, has_risen: bool) -> Content:
+def merge_draft(
+    start: Content | None, present: Content, survivor: Content, *, has_risen: bool, is_shared: bool = False
+) -> Content:
     """Carry the changes from `start` to `present` over to `survivor`. Conflicts get marks.
 
     `has_risen` says that the page's level is above the draft's. Without a start every difference gets marks.
+    `is_shared` says that colleagues had the draft open, and may have published its typing.
     """
-    clean = eraser(start, present, survivor, has_risen=has_risen)
+    clean = eraser(start, present, survivor, has_risen=has_risen, is_shared=is_shared)
     start, present = start and start.cleaned(clean), present.cleaned(clean)
     try:
         text = merge_texts(start.text if start else None, survivor.text, present.text, ("", "")).text
@@ -58,11 +63,14 @@ def merge_draft(start: Content | None, present: Content, survivor: Content, *, h
 
 
 def eraser(
-    start: Content | None, present: Content, survivor: Content, *, has_risen: bool
+    start: Content | None, present: Content, survivor: Content, *, has_risen: bool, is_shared: bool = False
 ) -> Callable[[str], str]:
     """Make the function that takes the erased words out of a draft. No record names them."""
     before, after = start.whole if start else "", survivor.whole
-    phrases = sorted(set(_in_gaps(before, present.whole, after)), key=lambda one: (-len(one), one))
+    least_words = 1 if is_shared or start is None else _LEAST_WORDS_AROUND
+    phrases = sorted(
+        set(_in_gaps(before, present.whole, after, least_words)), key=lambda one: (-len(one), one)
+    )
     pattern = re.compile("|".join(map(_pattern_of, phrases)) or "(?!)", re.IGNORECASE)
     gone = _words(before) - _words(f"{after} {GAP}") if has_risen else set()
 
@@ -81,7 +89,7 @@ def _pattern_of(phrase: str) -> str:
     return rf"\b{spelt}\b" if _SPACED.fullmatch("".join(phrase.split())) else spelt
 
 
-def _in_gaps(before: str, present: str, after: str) -> Iterator[str]:
+def _in_gaps(before: str, present: str, after: str, least_words: int) -> Iterator[str]:
     """Find the phrases that stood where the survivor has new gaps. A secret may consist of short words."""
     old, new = lines_of(before), lines_of(after)
     known, kept = set(old), set(new)
@@ -92,7 +100,7 @@ def _in_gaps(before: str, present: str, after: str) -> Iterator[str]:
     gaps = [(one[at], one[at + 1]) for one in parts for at in range(len(one) - 1)]
     for left, right in gaps[:_MOST_GAPS]:
         found = _between(left, right, changed)
-        if not found and _WORD.search(left + right):
+        if not found and len(_WORD.findall(f"{left} {right}")) >= least_words:
             found = [one if right else one.split()[0] for one in _between(left, right, typed)]
         for one in found[:_MOST_GAPS]:
             if len(one) >= _LEAST_CHARS and GAP not in one and not re.search(_pattern_of(one), after):

@@ -37,8 +37,14 @@ def test_a_copy_of_a_deleted_word_goes_only_after_an_erasure(has_risen: bool, wo
 @pytest.mark.parametrize("start", [None, Content(text="One\n")])
 def test_a_secret_that_the_start_lacks_is_found_by_its_place(start: Content | None) -> None:
     present, survivor = Content(text="One\n\nCode: hunter22 mine\n"), Content(text=f"One\n\nCode: {GAP}\n")
-    text = merge_draft(start, present, survivor, has_risen=True).text
+    text = merge_draft(start, present, survivor, has_risen=True, is_shared=start is not None).text
     assert "hunter22" not in text and "mine" in text
+
+
+def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
+    start, present = Content(text="One\n"), Content(text="Call Berta\n\nOne\n")
+    merged = merge_draft(start, present, Content(text=f"One\n\nCall {GAP}\n"), has_risen=True)
+    assert merged.text == f"Call Berta\n\nOne\n\nCall {GAP}\n"
 
 
 def test_a_name_stays_inside_longer_words() -> None:

@@ -10,6 +10,7 @@ from enum import Enum, auto
 
 from pkn_protocol.live.batches import clock_in, covers, is_from
 from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.library.contents.hidden_comments import with_comments_of
@@ -77,14 +78,16 @@ class Rebasing:
             return draft, Fate.WAITS
         has_risen = max(page.state.cleaned, state.level) > base.level
         if (since := point_of(draft).since) is not None:
-            shared = self._merged(base.content, replace(draft.present, text=since), now, has_risen=has_risen)
+            shared = self._merged(
+                draft, base.content, replace(draft.present, text=since), now, has_risen=has_risen
+            )
             draft = with_note(draft, since=shared.text)
         # The writer has yet to hear of new readers, or that her version was late.
         stays = cause is not Cause.MOVED and draft.cause in (Cause.MOVED, Cause.LATE)
         merged = replace(
             with_note(draft, gone=True),
             base=Base(state.item, now.ids, state.level, self._content(now)),
-            present=self._merged(base.content, draft.present, now, has_risen=has_risen),
+            present=self._merged(draft, base.content, draft.present, now, has_risen=has_risen),
             cause=draft.cause if stays else cause,
             late=() if cause is Cause.MOVED else draft.late,
         )
@@ -144,7 +147,7 @@ class Rebasing:
         return replace(
             draft,
             base=Base(state.item, now.ids, state.level, self._content(now)),
-            present=self._merged(start, draft.present, now, has_risen=False),
+            present=self._merged(draft, start, draft.present, now, has_risen=False),
             fields={**draft.fields, "live": ""},
         )
 
@@ -166,14 +169,19 @@ class Rebasing:
         own = text.own_text(self._db, self._files, self._me)
         return Content(text.title, text.tags, own.replace("\r\n", "\n"))
 
-    def _merged(self, start: Content | None, present: Content, now: ItemText, *, has_risen: bool) -> Content:
+    def _merged(
+        self, draft: PrivateDraft, start: Content | None, present: Content, now: ItemText, *, has_risen: bool
+    ) -> Content:
         """Merge the texts without their hidden comments, which could otherwise land in code and be read."""
 
         def bare(content: Content) -> Content:
             return replace(content, text=without_comments(content.text, now.media_type).replace("\r\n", "\n"))
 
         texts = start and bare(start), bare(present), bare(Content(now.title, now.tags, now.text))
-        merged, clean = merge_draft(*texts, has_risen=has_risen), eraser(*texts, has_risen=has_risen)
+        late = (body_of(one.record) for one in held_versions(self._db, draft.late))
+        is_shared = point_of(draft).has_company or any(one.writers for one in late)
+        merged = merge_draft(*texts, has_risen=has_risen, is_shared=is_shared)
+        clean = eraser(*texts, has_risen=has_risen, is_shared=is_shared)
         return replace(merged, text=with_comments_of(clean(present.text), merged.text, now.media_type))
 
 
