@@ -80,6 +80,13 @@ def eraser(
     return clean
 
 
+def cleaned_like(start: Content | None, present: Content, saved: Content) -> Content:
+    """Take out of an open editor's text the words that were erased in its `saved` draft."""
+    # The start explains its gaps first, or a line typed since could pass for the erased one.
+    present = present.cleaned(eraser(start, Content(), saved, has_risen=False))
+    return present.cleaned(eraser(present, Content(), saved, has_risen=False))
+
+
 def _words(text: str) -> set[str]:
     return {word.casefold() for word in _WORD.findall(text) if len(word) >= _LEAST_CHARS}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.live.drafts import GAP, Content, merge_draft, own_words
+from pkn_protocol.live.drafts import GAP, Content, cleaned_like, merge_draft, own_words
 
 
 @pytest.mark.parametrize("secret", ["hunter22", "p@s-w0!x", "Ida Li", "秘密の暗号"])
@@ -45,6 +45,11 @@ def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
     start, present = Content(text="One\n"), Content(text="Call Berta\n\nOne\n")
     merged = merge_draft(start, present, Content(text=f"One\n\nCall {GAP}\n"), has_risen=True)
     assert merged.text == f"Call Berta\n\nOne\n\nCall {GAP}\n"
+
+
+def test_an_open_editor_loses_only_the_words_erased_in_its_draft() -> None:
+    start, present = Content(text="- Ida Li\n"), Content(text="- Ida Li\n- Buy milk\n")
+    assert cleaned_like(start, present, Content(text=f"- {GAP}\n")).text == f"- {GAP}\n- Buy milk\n"
 
 
 def test_a_name_stays_inside_longer_words() -> None:

@@ -11,7 +11,7 @@ from functools import partial
 from pkn_protocol.control.drafts import Draft, DraftList
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.live.batches import clock_of
-from pkn_protocol.live.drafts import Content, eraser, own_words
+from pkn_protocol.live.drafts import Content, cleaned_like, own_words
 from pkn_protocol.records.ids import Cid, cid_text, did_key
 from pkn_protocol.records.model import ENDED_ERASED
 from pkn_protocol.values import value_class
@@ -94,9 +94,7 @@ class Drafts:
         if (old := stored.private_draft(db, draft.id)) is not None:
             tab, writer = draft.stamp.partition(".")[0], old.stamp.partition(".")[0]
             if is_cleaned := writer == Cause.CLEANED and old.stamp != form.seen:
-                present = draft.present.cleaned(
-                    eraser(draft.present, Content(), old.present, has_risen=False)
-                )
+                present = cleaned_like(draft.base.content if draft.base else None, draft.present, old.present)
                 draft = replace(draft, present=present, fields={**draft.fields, "live": ""}, stamp=old.stamp)
             if is_cleaned or writer == tab or old.stamp == form.seen:
                 draft = replace(draft, cause=old.cause, late=old.late)
