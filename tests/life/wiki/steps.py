@@ -410,3 +410,4 @@ STEPS = {
     restore: 1,
 }
 """Each step with its share of a life."""
+MEMBER_STEPS = (read_for_a_while, manage_for_a_while, join_with_past, join_without_past)

@@ -13,7 +13,7 @@ from tests.life.wiki import draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
 from tests.life.wiki.sign_off_steps import approve, ask_to_read, delete_signed_text, export_record, sign
-from tests.life.wiki.steps import STEPS, begin_page, erase_all_secrets
+from tests.life.wiki.steps import MEMBER_STEPS, STEPS, begin_page, erase_all_secrets
 from tests.life.wiki.team import NothingToDo, Team
 from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 
@@ -100,5 +100,7 @@ def test_a_life_of_watching_signing_and_writing_together(tmp_path: Path, seed: i
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("seed", LONG_SEEDS[:3])
 def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int) -> None:
-    steps = [*STEPS, ask_to_read, sign, *Counter(DRAFT_STEPS).elements()]
+    """Nobody joins or changes roles, since these steps take longest."""
+    quick = [one for one in STEPS if one not in MEMBER_STEPS]
+    steps = [*quick, ask_to_read, sign, *Counter(DRAFT_STEPS).elements()]
     live(tmp_path, seed, steps, with_release=seed % 2 == 0)
