@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import nullcontext, suppress
 
+from pkn_protocol.records.ids import parse_cid
 from tests.life.wiki.checks import meet
 from tests.life.wiki.steps import add_line_to, begin_page, need, note_deleted, note_rewrite, refusable
 from tests.life.wiki.team import CIRCLE, NothingToDo, Team, ask, is_released, show
@@ -90,9 +91,11 @@ def delete_signed_text(team: Team, at: Node) -> None:
     if is_offline:
         at.kill()
     for act in ("requests", "signatures"):
-        ask(admin, "POST", "items", page.id, "sign-offs", act, shown=[page.id])
+        signed = ask(admin, "POST", "items", page.id, "sign-offs", act, shown=[page.id])
     if not is_offline:
-        wait_for("the signature to arrive", lambda: _proof_of(at, page.id)["signatures"] == 1)
+        # A writer is not shown who has signed.
+        query = "SELECT 1 FROM record WHERE id = ?"
+        wait_for("the signature to arrive", lambda: bool(at.asked_of_disk(query, parse_cid(signed["id"]))))
     earlier = _kept_files(admin)
     team.tell(at, f"{'retracts' if retracts else 'drops'} the signed {page.id}{' offline' * is_offline}")
     with team.offline(at) if is_offline else nullcontext():
@@ -112,15 +115,9 @@ def delete_signed_text(team: Team, at: Node) -> None:
         [kept] = _kept_files(admin) - earlier
         admin.run("get", kept, "--output", str(file)).check_returncode()
     else:
-        file.write_bytes(_proof_of(admin, page.id)["content"].encode())
+        file.write_bytes(admin.control.get(f"/v1/items/{page.id}/sign-offs/proof")["content"].encode())
     marks = Node("Auditor", team.folder).pkn("verify", str(file))["marks"]
     assert [one["key"] for one in marks if one["mark"] == "read"] == [admin.id]
-
-
-def _proof_of(node: Node, first_version: str):
-    with refusable("conflict", "no-such-item"):
-        return node.control.get(f"/v1/items/{first_version}/sign-offs/proof", (("version", first_version),))
-    return {"signatures": 0}
 
 
 def _kept_files(node: Node) -> set[str]:
