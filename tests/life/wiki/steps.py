@@ -179,7 +179,7 @@ def die_in_an_act(team: Team, at: Node) -> None:
         with suppress(NothingToDo):
             for _ in range(3):
                 act(team, at)
-    except pkn_client.Error:
+    except (pkn_client.Error, IndexError):  # A stream may end before its first line.
         killer.join()
         assert process.wait(10), "the act failed before the kill"
     finally:
