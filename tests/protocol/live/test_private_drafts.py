@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.live.drafts import GAP, Content, cleaned_like, merge_draft, own_words
+from pkn_protocol.live.drafts import GAP, Content, cleaned_like, merge_draft, own_words, without_appended
 
 
 @pytest.mark.parametrize("secret", ["hunter22", "p@s-w0!x", "Ida Li", "秘密の暗号"])
@@ -50,6 +50,12 @@ def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
 def test_an_open_editor_loses_only_the_words_erased_in_its_draft() -> None:
     start, present = Content(text="- Ida Li\n"), Content(text="- Ida Li\n- Buy milk\n")
     assert cleaned_like(start, present, Content(text=f"- {GAP}\n")).text == f"- {GAP}\n- Buy milk\n"
+
+
+def test_a_late_line_that_an_erasure_appended_stands_once() -> None:
+    texts = "One\n\nTwo\n", "One\nMine\n\nTwo\n", "One\n\nTwo\n\nMine\n"
+    start, present, survivor = (Content(text=one) for one in texts)
+    assert without_appended(merge_draft(start, present, survivor, has_risen=True).text, *texts) == texts[1]
 
 
 def test_a_name_stays_inside_longer_words() -> None:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from pkn_protocol.live.batches import clock_in, covers, is_from
-from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
+from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words, without_appended
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
@@ -68,7 +68,7 @@ class Rebasing:
             if (new := self._successor()) is None:
                 return draft, Fate.WAITS if page.is_arriving else Fate.ENDED
             state, cause = state_of(self._db, new), Cause.MOVED
-        elif self._is_outdated(base):
+        elif self._is_outdated(base) or self._was_appended(draft, base):
             if state.cleaned > state.level:
                 return draft, Fate.WAITS
             cause = Cause.ERASED if state.level > base.level else Cause.DROPPED
@@ -135,6 +135,14 @@ class Rebasing:
         is_missing &= base.content is None or state.circle is not None
         return is_missing or state.level > base.level or self.page.has_erased(base.versions)
 
+    def _was_appended(self, draft: PrivateDraft, base: Base) -> bool:
+        """Tell whether a second erasure gave the page a late draft's lines. That raises no level."""
+        if base.content is None or len(held_versions(self._db, draft.late)) == len(draft.late):
+            return False
+        added = set(draft.present.text.splitlines()) - set(base.content.text.splitlines())
+        now = read_wording(self._db, self._files, self.page.state.wording)
+        return now is not None and not added.isdisjoint(self._content(now).text.splitlines())
+
     def _after_publishing(self, draft: PrivateDraft, base: Base) -> PrivateDraft:
         """Keep only the typing beside the batches, once versions have these. Or lines would double."""
         point, state = point_of(draft), self.page.state
@@ -178,10 +186,13 @@ class Rebasing:
             return replace(content, text=without_comments(content.text, now.media_type).replace("\r\n", "\n"))
 
         texts = start and bare(start), bare(present), bare(Content(now.title, now.tags, now.text))
-        late = (body_of(one.record) for one in held_versions(self._db, draft.late))
+        late = [body_of(one.record) for one in held_versions(self._db, draft.late)]
         is_shared = point_of(draft).has_company or any(one.writers for one in late)
         merged = merge_draft(*texts, has_risen=has_risen, is_shared=is_shared)
         clean = eraser(*texts, has_risen=has_risen, is_shared=is_shared)
+        if start is not None and len(late) < len(draft.late):
+            text = without_appended(merged.text, clean(start.text), clean(texts[1].text), texts[2].text)
+            merged = replace(merged, text=text)
         return replace(merged, text=with_comments_of(clean(present.text), merged.text, now.media_type))
 
 

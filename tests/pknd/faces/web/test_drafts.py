@@ -71,6 +71,22 @@ async def test_open_copies_and_earlier_versions_bring_nothing_back(tmp_path: Pat
 
 
 @pytest.mark.slow
+async def test_a_late_line_stands_once_after_a_second_erasure(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
+        item = await page(ada, TEXT)
+        async with apart([ada], [ben]):
+            await change(ben, item, "First", "Top")
+            await erase(ada, "hunter22")
+        await settle(20)
+        await erase(ada, "hunter22")
+        await settle(20)
+        await submit(browser, (await browser.get(f"/items/{item}/edit"))[1])
+        await settle()
+        wanted = TEXT.replace("First", "Top").replace("hunter22", "[erased]")
+        assert (await seen(ada.daemon, item)).text == wanted
+
+
+@pytest.mark.slow
 async def test_a_late_edit_opens_as_a_draft_and_done_takes_it_back(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
         item = await page(ada, TEXT)
