@@ -49,6 +49,7 @@ WORDS: Mapping[Step, str] = {
     Step.LIST_CIRCLES: "`{pkn} team` shows your teams",
     Step.FOLLOW_CONTINUATION: "to come along, type `{pkn} team join {circle} --yes`",
     Step.CONTINUE_CIRCLE: "`{pkn} team continue {circle}` makes you its admin",
+    Step.LIST_DRAFTS: "`{pkn} list --drafts` lists your drafts",
     Step.JOIN_CIRCLE: "`{pkn} team join {circle}` does that",
     Step.NAME_MAILBOX: "`{pkn} team mailbox {circle} PLACE` names its place",
     Step.ADD_MEMBER: "`{pkn} team add {circle} PERSON --past` adds a person",

@@ -47,6 +47,7 @@ class Step(StrEnum):
     LIST_CIRCLES = "list-circles"  # see the circles that the user is in
     FOLLOW_CONTINUATION = "follow-continuation"  # say yes to the other admins of `circle`, a full name
     CONTINUE_CIRCLE = "continue-circle"  # become the admin of `circle`, whose admins are out
+    LIST_DRAFTS = "list-drafts"  # look at the user's drafts
     JOIN_CIRCLE = "join-circle"  # take the members' list of `circle`
     NAME_MAILBOX = "name-mailbox"  # name the place of the mailbox of `circle`
     ADD_MEMBER = "add-member"  # add a person to `circle`

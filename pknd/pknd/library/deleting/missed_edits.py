@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.live.drafts import Content
 from pkn_protocol.pages.history import History, body_of, merged_type
 from pkn_protocol.pages.missed import find_missed_edits
@@ -44,8 +45,6 @@ from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import level_of, records_of
-
-_MOST_NAMED = 5
 
 
 class MissedEdits:
@@ -178,5 +177,8 @@ def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) ->
 
 def missed_edit_alerts(db: sqlite3.Connection) -> list[Alert]:
     missed = [draft for draft in private_drafts(db) if draft.cause in (Cause.LATE, Cause.MOVED)]
-    text = "your edit of {!r} missed an erasure or a move, and is among your drafts"
-    return [Alert("missed-edit", text.format(draft.present.title)) for draft in missed[:_MOST_NAMED]]
+    if not missed:
+        return []
+    more = f" and of {len(missed) - 1} more" if len(missed) > 1 else ""
+    text = f"your edit of {missed[0].present.title!r}{more} missed an erasure or a move, and is now a draft"
+    return [Alert("missed-edit", text, Notice("", NextStep(Step.LIST_DRAFTS)))]

@@ -45,6 +45,7 @@ WAYS: Mapping[Step, Way] = {
     Step.REVIEW: Way("See what waits", "/review"),
     Step.FOLLOW_CONTINUATION: Way("See your teams", "/circles"),
     Step.CONTINUE_CIRCLE: Way("Continue the team", "/circles?back={circle}#back"),
+    Step.LIST_DRAFTS: Way("See your drafts", "/drafts"),
     Step.JOIN_CIRCLE: Way("Go on with the members", "/circles?back={circle}#back"),
     Step.NAME_MAILBOX: Way("Name its place", "/circle/mailbox?name={circle}"),
     Step.ADD_MEMBER: Way("See the team’s people", "/circle/people?name={circle}"),
