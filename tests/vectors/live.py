@@ -27,12 +27,14 @@ MESSAGES: tuple[m.Message, ...] = (
     m.Steps(ITEM, *RUNS[0]),
     m.Submit(ITEM, OTHER.tab, *RUNS[1], hops=1),
     m.Cursor(ITEM, ONE.tab, CONTACT, TIME, "[3,5]"),
+    m.Discarded(ITEM, ((TWO.tab, TWO.seq),)),
 )
 _STEPS: dict[str, Value] = {"t": "steps", "item": CidLink(ITEM), "parent": KEY}
 MALFORMED: dict[str, dict[str, Value]] = {
     "no batch": _STEPS | {"batches": []},
     "a batch with the number 0": _STEPS | {"batches": [[ONE.tab, 0, ONE.author, ""]]},
     "steps that are no text": _STEPS | {"batches": [[ONE.tab, 1, ONE.author, b""]]},
+    "a short tab": {"t": "discarded", "item": CidLink(ITEM), "tabs": [[b"a", 1]]},
     "a path of nine": {"t": "attend", "item": CidLink(ITEM), "since": 0, "path": [CONTACT.device] * 9},
 }
 

@@ -699,7 +699,15 @@ class Cursor:
     place: str
 
 
-LiveMessage: TypeAlias = Writing | Attend | Held | Begin | Steps | Submit | Cursor
+@value_class
+class Discarded:
+    """The sender's author has discarded the unpublished batches of these `tabs`, each up to a number."""
+
+    item: Cid
+    tabs: tuple[tuple[bytes, int], ...]
+
+
+LiveMessage: TypeAlias = Writing | Attend | Held | Begin | Steps | Submit | Cursor | Discarded
 
 
 @value_class

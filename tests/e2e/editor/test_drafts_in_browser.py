@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 from pathlib import Path
 
@@ -104,6 +105,49 @@ def test_nothing_that_was_discarded_undone_or_left_is_published_unasked(
         wanted = TEXT.replace("Third", "Third hers").replace("Second", "Second unfinished")
         assert anna.pkn("show", item)["text"] == wanted
         assert bruno.pkn("list", "--drafts") == anna.pkn("list", "--drafts") == {"drafts": []}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("then", ["restarted", "away", "edited"])
+def test_a_closed_copy_loses_what_was_discarded(chromium: Browser, tmp_path: Path, then: str) -> None:
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno):
+        item, wanted = team_page(TEXT, anna, bruno), TEXT.replace("Third", "Third hers")
+        editor = f"items/{item}/edit"
+        with tab(chromium, anna, editor) as hers, tab(chromium, bruno, editor) as his:
+            write(his, "First", " regret")
+            expect(visual(hers)).to_contain_text("regret")
+            write(hers, "Third", " hers")
+            expect(visual(his)).to_contain_text("hers")
+        [draft] = bruno.pkn("list", "--drafts")["drafts"]
+        bruno.pkn("edit", draft["id"], "--discard-draft")
+        if then == "edited":
+            with tab(chromium, bruno, editor) as his:
+                write(his, "Second", " later")
+                done(his)
+            wanted = wanted.replace("Second", "Second later")
+            wait_for("his version", lambda: "later" in anna.pkn("show", item)["text"])
+        else:
+            bruno.stop()
+        if then == "restarted":
+            bruno.start()
+            sign = bruno.publish("# Back", "--to", "aero")
+            wait_for("his return", lambda: bool(anna.run("get", sign).stdout))
+        with tab(chromium, anna, editor) as hers:
+            said = hers.get_by_text(re.compile("Changes that bruno discarded are left out", re.IGNORECASE))
+            if then == "edited":
+                expect(said).to_be_visible()
+                hers.get_by_role("button", name="Add my draft").click()
+            expect(visual(hers)).to_contain_text("hers")
+            write(hers, "hers", " too")
+            hers.get_by_role("button", name="Done", exact=True).click()
+            if then == "away":
+                expect(hers.get_by_text("may have discarded them")).to_be_visible()
+                hers.keyboard.press("Enter")
+            hers.wait_for_url(lambda url: "/edit" not in url)
+            expect(said).to_have_count(int(then == "restarted"))
+        assert anna.pkn("show", item)["text"] == wanted.replace("hers", "hers too")
+        wait_for("the draft's end", lambda: not anna.pkn("list", "--drafts")["drafts"])
 
 
 @pytest.mark.long

@@ -21,6 +21,7 @@ export interface Earlier extends Start {
   time: number;
   ask: boolean;
   writers: string[];
+  discarded: Typist[];
 }
 
 /** A tab whose batches are published only up to the number `after`. */
@@ -30,6 +31,7 @@ export interface Typist {
   name: string;
   own: boolean;
   absent: boolean;
+  discarded: boolean;
 }
 
 export type LiveEvent =
@@ -77,6 +79,8 @@ export interface Desk {
 }
 
 const marksIn = (text: string) => text.split(/%%|<!--/).length - 1;
+const wantedOf = ({ line }: Draft, { discarded }: Earlier) =>
+  discarded.length ? line.without(discarded) : line;
 
 export class Session {
   readonly tab = newName();
@@ -166,7 +170,8 @@ export class Session {
   textsOf(earlier: Earlier): string[] {
     const old = new Draft(earlier);
     old.line.receive(0, earlier.batches, "");
-    return [old.textOf(old.line.docAt(earlier.known), old.title), old.textOf(old.line.doc)];
+    const { doc } = wantedOf(old, earlier);
+    return [old.textOf(old.line.docAt(earlier.known), old.title), old.textOf(doc)];
   }
 
   /** A colleague's change would end an input method's composition, and leave its half-made letters. */
@@ -258,11 +263,12 @@ export class Session {
     if (!draft) return;
     const old = new Draft(earlier);
     old.line.receive(0, earlier.batches, "");
-    const [was, is] = [old.line.fieldsAt(earlier.known), old.line.fields];
+    const wanted = wantedOf(old, earlier);
+    const [was, is] = [old.line.fieldsAt(earlier.known), wanted.fields];
     const { title } = draft.line.fields;
     const theirs = draft.textOf(draft.line.confirmed, title);
     const since = old.textOf(old.line.docAt(earlier.known), title);
-    const merged = await this.desk.merge({ mine: old.textOf(old.line.doc, title), theirs, since });
+    const merged = await this.desk.merge({ mine: old.textOf(wanted.doc, title), theirs, since });
     const fields = Object.fromEntries(
       Object.entries(is).filter(([name, value]) => value !== was[name as "title"]),
     );

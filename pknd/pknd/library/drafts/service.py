@@ -34,6 +34,9 @@ from pknd.storage.store.private_drafts import Base, Cause, DraftFile, PrivateDra
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
 
+_ENDED_MS = 10 * 60_000
+"""Time to remember when a page was first found gone. A tab that comes later waits once more."""
+
 
 @value_class
 class Form:
@@ -116,9 +119,17 @@ class Drafts:
         draft, fate = rebasing.brought_up(replace(draft, base=start), start)
         if fate is Fate.ENDED and page.state.ended != ENDED_ERASED:
             # The page's successor may be on its way.
-            since = self._ended_at.setdefault(base.item, self._env.now())
+            since = self._ended_since(base.item)
             fate = Fate.WAITS if self._env.now() < since + ARRIVAL_SECONDS * 1000 else fate
         return Outcome(draft, fate, rebasing.is_spent(draft), start, page)
+
+    def _ended_since(self, item: Cid) -> int:
+        now = self._env.now()
+        # Several reading threads come here.
+        for one, since in self._ended_at.copy().items():
+            if since + _ENDED_MS < now:
+                self._ended_at.pop(one, None)
+        return self._ended_at.setdefault(item, now)
 
     async def save(
         self, form: Form, names: Collection[str] = (), files: Mapping[DraftFile, bytes] | None = None
@@ -212,12 +223,19 @@ class Drafts:
 
         outcome, shape = await store.read(find)
         if outcome is None:
-            await store.write(lambda db: delete_drafts(db, [int(name.removeprefix(STEPS))]))
+            number = int(name.removeprefix(STEPS))
+            for row in await store.read(draft_rows):
+                if row.number == number:
+                    await self._live.colleagues.discard(row.item, row.own)
+            await store.write(lambda db: delete_drafts(db, [number]))
             self.items.discard(shape.item or "")
             store.changes.tell(Topic.DRAFTS)
         elif form is None and self._live.shows(point_of(outcome.draft).clock):
             raise DomainError(ErrorCode.CONFLICT, "this draft is open in an editor", "discard it there")
         else:
+            if outcome.start is not None:
+                own = point_of(outcome.draft).own(self._env.keys.author)
+                await self._live.colleagues.discard(outcome.start.item, own)
             await self.end(outcome)
         return shape
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.live.batches import Clock
 from pkn_protocol.live.presence import Presence
 from pkn_protocol.live.tree import MOST_BYTES
 from pkn_protocol.records.ids import Cid, DeviceId
@@ -23,10 +24,12 @@ from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.drafts import discarded_batches, note_discarded
+from pknd.storage.store.records.states import state_of
 
 _BURST, _RATE = 4000, 1000
 """Rate limit per peer: burst size, and messages per second. Above it, the connection is read more slowly."""
-_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10}
+_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10, m.Discarded: 10}
 """Rate-limit costs of expensive messages, which traverse a whole draft or are forwarded to a whole circle."""
 _VISITS = 100
 """Number of visited nodes in a draft's tree that count as one message in the rate limit."""
@@ -113,6 +116,20 @@ class Colleagues:
     def _tell(self, connection: Connection, said: m.Writing) -> None:
         if is_member(self._people.view, said.circle, connection.peer.author):
             self.send(connection, said)
+
+    async def discard(self, item: Cid, own: Clock) -> None:
+        """Remember batches that the user has discarded, since colleagues may have copies."""
+        if own:
+            await self._env.store.write(lambda db: note_discarded(db, item, own))
+            await self.tell_discarded(item, [one.writer.device for one in self.writing(item)])
+
+    async def tell_discarded(self, item: Cid, devices: Iterable[DeviceId]) -> None:
+        if not (clock := await self._env.store.read(lambda db: discarded_batches(db, item))):
+            return
+        circle = await self._env.store.read(lambda db: state_of(db, item).circle)
+        for connection in filter(None, map(self.network.connections.get, devices)):
+            if is_writer(self._people.view, circle or "", connection.peer.author):
+                self.send(connection, m.Discarded(item, tuple(clock.items())))
 
     async def pace(self, connection: Connection, message: m.Message, visits: int) -> None:
         now = self._env.monotonic()

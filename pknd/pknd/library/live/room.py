@@ -9,19 +9,19 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.live.batches import Clock, covers, joined
 from pkn_protocol.live.presence import REPEAT_SECONDS
 from pkn_protocol.live.session import Session
-from pkn_protocol.live.tree import MOST_BYTES
+from pkn_protocol.live.tree import MOST_BYTES, Tree
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.page import Page, is_writer, read_page, read_start
+from pknd.library.live.page import Page, is_member, is_writer, read_page, read_start
 from pknd.library.live.point import forget_texts_of
 from pknd.library.live.stored import StoredDraft
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import Standing, delete_drafts
+from pknd.storage.store.drafts import Standing, delete_drafts, discarded_batches
 
 _PATIENCE_SECONDS = 2.5
 """Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
@@ -57,6 +57,7 @@ class Room:
         self.current = self._resumed(resumes=resumes)
         self.inherited: Clock = self.current.tree.whole_clock() if self.current and not resumes else {}
         """The batches that came from the disk. Their writers may have discarded them since."""
+        self._discarded: dict[m.Contact, Clock] = {}
         self.keys = {one.tree.key for one in drafts}
         """All drafts that the room has had. A tab in any other one must keep its own text."""
         # A clock that is behind must not make a newcomer the host.
@@ -107,6 +108,8 @@ class Room:
                     lambda db: read_page(db, env.store.files, self.item, env.keys.author)
                 )
             is_erased = self.current is not None and self._is_erased(self.current)
+            own = await env.store.read(lambda db: discarded_batches(db, self.item))
+            self._discarded[self.colleagues.me] = own
             # The room may have ended meanwhile, and must not announce itself again.
             if reason := self.ended or ("erased" if is_erased else self.page.obstacle(self.people.view)):
                 self.end(reason)
@@ -174,6 +177,9 @@ class Room:
 
     def _receive(self, connection: Connection, message: m.Message) -> None:
         device, peers = connection.peer.device, self.session.peers
+        if isinstance(message, m.Discarded):
+            self._hear_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
+            return
         if not self._admits(connection) or (device not in peers and len(peers) >= _MOST_PEERS):
             return
         if isinstance(message, m.Begin) and (
@@ -191,6 +197,18 @@ class Room:
         if isinstance(message, m.Steps) and self.current is not None:
             self.current.was_open = True
         self.advance()
+
+    def _hear_discarded(self, sender: m.Contact, clock: Clock) -> None:
+        has_room = sender in self._discarded or len(self._discarded) < _MOST_PEERS
+        # A writer who has become a reader can still discard.
+        if has_room and is_member(self.people.view, self.circle, sender.author):
+            self._discarded[sender] = clock
+            self.advance()
+
+    def is_discarded(self, tree: Tree, tab: bytes) -> bool:
+        """Tell whether a tab's own writer has discarded all its batches in a tree's line."""
+        clocks = (clock for by, clock in self._discarded.items() if by.author == tree.typist(tab))
+        return any(tree.clock[tab] <= clock.get(tab, 0) for clock in clocks)
 
     def advance(self) -> None:
         """Advance the editing session: drop lost peers, send pending messages, and wake the browser tabs."""
@@ -262,10 +280,18 @@ class Room:
             await self._delete(done)
 
     async def forget(self, draft: StoredDraft) -> None:
+        tree, me = draft.tree, self.colleagues.me.author
+        kept = {} if draft is self.current else self.known()
+        own = {
+            tab: seq
+            for tab, seq in tree.whole_clock().items()
+            if tree.typist(tab) == me and seq > kept.get(tab, 0)
+        }
         if draft is self.current:
             self.end("discarded")
             self.current = None
         async with self._saving:
+            await self.colleagues.discard(self.item, own)
             await self._delete([draft])
             await self._env.store.write(lambda db: forget_texts_of(db, self.item, draft.tree.whole_clock()))
         self.advance()

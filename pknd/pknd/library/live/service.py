@@ -1,4 +1,4 @@
-"""Service for real-time collaborative editing (SPEC, Live). It sends nothing while no editor is open."""
+"""Service for real-time collaborative editing (SPEC, Live). It is silent while nobody edits."""
 
 from __future__ import annotations
 
@@ -216,6 +216,8 @@ class Live:
         room, visits = self._rooms.get(message.item), 0
         if isinstance(message, m.Writing):
             self.colleagues.hear(connection, message)
+            if not message.left and message.writer.device == connection.peer.device:
+                await self.colleagues.tell_discarded(message.item, [message.writer.device])
         elif room is not None and room.ended is None:
             visits = room.receive(connection, message)
         elif isinstance(message, m.Attend) and message.path:

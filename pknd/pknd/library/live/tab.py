@@ -40,7 +40,7 @@ class Tab:
         self._head = b""
         self._loose: tuple[bytes, bytes | None] | None = None
         self._people: Event | None = None
-        self._earlier: list[tuple[Tree, int]] = []
+        self._earlier: list[tuple[Tree, int, list[Event]]] = []
 
     async def events(self) -> AsyncIterator[Event]:
         """Yield events for what has changed since the last event, once the draft is saved to disk."""
@@ -75,7 +75,9 @@ class Tab:
             if draft.tree.head.hex() == key:
                 last = {one.tab: one for one in draft.tree.batches(draft.tree.line) if not one.is_in(known)}
                 # The user has seen the difference, so the steps count as hers.
-                batches = sorted(last.values(), key=lambda one: one.author != self.room.colleagues.me.author)
+                me = self.room.colleagues.me.author
+                gone = {tab for tab in last if self.room.is_discarded(draft.tree, tab)}
+                batches = sorted(last.values(), key=lambda one: (one.author != me, one.tab in gone))
                 first, *others = (replace(one, steps="") for one in batches[: b.MOST_RUN])
                 self._offer(head, [replace(first, steps=_checked_text(steps, b.MOST_STEP_BYTES)), *others])
                 return
@@ -167,9 +169,15 @@ class Tab:
             if seq > (after := published.get(tab, 0)) and (author := tree.typist(tab)) is not None:
                 is_own = author == room.colleagues.me.author
                 is_absent = not is_own and (author not in present or seq <= room.inherited.get(tab, 0))
-                yield {"tab": tab.hex(), "after": after, "own": is_own, "absent": is_absent} | self._person(
-                    author
-                )
+                is_discarded = room.is_discarded(tree, tab)
+                yield self._person(author) | {
+                    "tab": tab.hex(),
+                    "after": after,
+                    "own": is_own,
+                    # The user may have gone on with her own words in another draft, so she is asked.
+                    "absent": is_absent or is_discarded,
+                    "discarded": is_discarded and not is_own,
+                }
 
     def _person(self, author: AuthorId) -> Event:
         return {"id": did_key(author), "name": self.room.people.view.name(author)[0]}
@@ -177,7 +185,7 @@ class Tab:
     def _earlier_drafts(self) -> Iterator[Event]:
         drafts = self.room.earlier()
         known = self.room.known() if drafts else {}
-        counts = [(one.tree, _leading(one.tree, known)) for one in drafts]
+        counts = [(one.tree, _leading(one.tree, known), list(self._typists(one.tree, ()))) for one in drafts]
         if counts != self._earlier:
             self._earlier = counts
             # An earlier draft may have the start of the current one, so its head serves as its key.
@@ -186,8 +194,9 @@ class Tab:
                 | {"key": tree.head.hex()}
                 | {"batches": _batches(tree.batches(tree.line)), "known": count}
                 | {"time": one.time, "ask": not one.was_open}
-                | {"writers": sorted({by["name"] for by in self._typists(tree, ()) if not by["own"]})}
-                for one, (tree, count) in zip(drafts, counts, strict=True)
+                | {"writers": sorted({by["name"] for by in typists if not (by["own"] or by["discarded"])})}
+                | {"discarded": [by for by in typists if by["discarded"]]}
+                for one, (tree, count, typists) in zip(drafts, counts, strict=True)
             ]
             yield {"type": "earlier", "drafts": shapes}
 

@@ -10,10 +10,11 @@ from enum import IntEnum
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message
 from pkn_protocol.channel.errors import ChannelError
-from pkn_protocol.live.batches import Clock, joined, read_clock, write_clock
+from pkn_protocol.live.batches import MOST_DISCARDED, Clock, joined, read_clock, write_clock
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
+from pknd.storage.store.settings import DISCARDED
 
 _ID_BYTES = 36
 
@@ -109,6 +110,15 @@ def note_published(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
     for row in draft_rows(db, item):
         both = {tab: seq for tab, seq in joined((row.published, clock)).items() if tab in row.clock}
         db.execute("UPDATE live_draft SET published = ? WHERE number = ?", (write_clock(both), row.number))
+
+
+def discarded_batches(db: sqlite3.Connection, item: Cid) -> Clock:
+    return read_clock(DISCARDED.of(item).get(db) or b"")
+
+
+def note_discarded(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
+    newest = list(joined((discarded_batches(db, item), clock)).items())[-MOST_DISCARDED:]
+    DISCARDED.of(item).put(db, write_clock(dict(newest)))
 
 
 def delete_drafts(db: sqlite3.Connection, numbers: Collection[int]) -> None:

@@ -81,6 +81,7 @@ WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.fro
 WEB_SECRET = Setting("web:secret", BYTES)
 NAMED_IN_PAGE = Setting("web:asks-name", _flag(b"1"))  # the home began without a name, and so a profile
 SHELF = Setting("shelf", CBOR)  # favourites and recent pages
+DISCARDED = Setting("discarded:", BYTES)  # by item: the clock of the batches that the user has discarded
 
 # People
 ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them

@@ -140,6 +140,20 @@ def _write_cursor(x: m.Cursor) -> dict[str, Value]:
     return _write_writer(x) | {"tab": x.tab, "place": x.place}
 
 
+def _last_batch(value: Value) -> tuple[bytes, int]:
+    tab, seq = checked_list(value, "tabs", 2, 2)
+    return checked_bytes(tab, "tab", b.TAB_BYTES, b.TAB_BYTES), checked_integer(seq, "seq", 1, b.MOST_SEQ)
+
+
+def _discarded(f: Fields) -> m.Discarded:
+    tabs = checked_list(f.take("tabs"), "tabs", 1, b.MOST_DISCARDED)
+    return m.Discarded(f.record("item"), tuple(map(_last_batch, tabs)))
+
+
+def _write_discarded(x: m.Discarded) -> dict[str, Value]:
+    return {"item": CidLink(x.item), "tabs": [[tab, seq] for tab, seq in x.tabs]}
+
+
 LIVE: Table = (
     ("writing", Row(m.Writing, KIB, Stage.OPEN, _writing, _write_writing)),
     ("attend", Row(m.Attend, KIB, Stage.OPEN, _attend, _write_attend)),
@@ -148,4 +162,5 @@ LIVE: Table = (
     ("steps", Row(m.Steps, LARGEST_MESSAGE, Stage.OPEN, _steps, _write_steps)),
     ("submit", Row(m.Submit, LARGEST_MESSAGE, Stage.OPEN, _submit, _write_submit)),
     ("cursor", Row(m.Cursor, KIB, Stage.OPEN, _cursor, _write_cursor)),
+    ("discarded", Row(m.Discarded, 16 * KIB, Stage.OPEN, _discarded, _write_discarded)),
 )

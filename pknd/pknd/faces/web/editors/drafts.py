@@ -104,7 +104,10 @@ async def _discard(request: web.Request) -> web.StreamResponse:
     draft = await face.services.drafts.discard(sheet.values["draft"], form)
     said, address = ["The draft is discarded."], "/drafts"
     if draft.shared and "undone" not in sheet.values:
-        said.append("Colleagues who wrote with you may have a copy. Their Done asks about your words.")
+        said.append(
+            "Colleagues who wrote with you may have a copy."
+            " Their Done leaves your words out, or asks if your machine is not connected to theirs."
+        )
     if form is not None:
         editor = "suggest" if form.draft.place == "suggest" else "edit"
         address = f"/items/{draft.item}/{editor}" if draft.item else own_address(form.draft.place) or "/write"

@@ -83,6 +83,12 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     ref, item, outcome = found
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        address, said = await publish(sheet)
+        if names := sheet.values.get("left_out"):
+            said = (*said, f"Changes that {names} discarded are left out.")
+        return address, said
+
+    async def publish(sheet: Sheet) -> tuple[str, Sequence[str]]:
         await check_outcome(face, item, outcome)
         draft, point, live = outcome.draft, point_of(sheet.form.draft), face.services.live
         if point.key and sheet.values["head"]:

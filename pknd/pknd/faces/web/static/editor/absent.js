@@ -23,11 +23,13 @@ export function askAboutAbsent(form, names, changes) {
       action(label, () => resolve(answer)),
       { className: "button" },
     );
-  const said = `${names} typed these changes earlier and did not publish them. They may be unfinished, or no longer wanted.`;
+  const said = `${names} typed these changes earlier, did not publish them, and may have discarded them since.`;
+  const without = choice("Publish without them");
   alert.replaceChildren(
     element("p", {}, element("b", {}, "Nothing is published yet. "), said),
     changes,
-    element("p", { className: "row" }, choice("Publish without them"), choice("Publish them too", true)),
+    element("p", { className: "row" }, without, choice("Publish them too", true)),
   );
+  without.focus();
   return promise.finally(() => alert.replaceChildren());
 }

@@ -27,6 +27,9 @@ const EXPOSING =
 const UNSHARED =
   "Your last change cannot be shared, so you go on alone. Done merges your text with the others’.";
 
+const listOf = (/** @type {{ name: string }[]} */ people) =>
+  new Intl.ListFormat("en-GB").format(new Set(people.map((one) => one.name)));
+
 export class Together {
   session = /** @type {Built.Session | null} */ (null);
   others = /** @type {Parameters<typeof namesOf>[0]} */ ([]);
@@ -410,7 +413,10 @@ export class Together {
         action("Add my draft", () => this.bringIn(one)),
         action("Discard it", forget),
       );
-      lines.push(this.differenceOf(one.key, () => this.session?.textsOf(one) ?? []));
+      if (one.discarded.length) say([`Changes that ${listOf(one.discarded)} discarded are left out.`]);
+      lines.push(
+        this.differenceOf(`${one.key} ${one.discarded.length}`, () => this.session?.textsOf(one) ?? []),
+      );
     }
     if (this.session?.isBound) {
       // The form's own words on its draft are true only of a text that nobody else is writing.
@@ -475,7 +481,7 @@ export class Together {
     if (!session?.isBound || !session.draft || !this.visual) return true;
     const { editor } = this.visual;
     editor.binding.release(editor.view.state.doc);
-    if (this.asksAboutAbsent(session)) return false;
+    if (this.waitsForAbsent(session)) return false;
     const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
     if (this.isPrepared || (session.isSettled && !hasFiles)) {
       // Without a number for each batch, the text is merged as if it was written apart.
@@ -487,20 +493,29 @@ export class Together {
     return false;
   }
 
-  // Their writers may have discarded these words on their own machines.
-  asksAboutAbsent(/** @type {Built.Session} */ session) {
-    const absent = session.typists.filter((one) => one.absent && !this.agreed.has(one.tab));
-    if (!absent.length) return false;
-    const [without, all] = [session.without(absent), session.without([])].map(
-      ({ title, tags, text }) => `${title}\n${tags}\n${text}`,
+  // Discarded words are left out. Other absent writers may have discarded theirs unheard, so the user is asked.
+  waitsForAbsent(/** @type {Built.Session} */ session) {
+    const absent = session.typists.filter(
+      (one) => one.discarded || (one.absent && !this.agreed.has(one.tab)),
     );
+    if (!absent.length) return false;
+    const discarded = absent.filter((one) => one.discarded);
+    const doubted = absent.filter((one) => !one.discarded);
+    const [without, wanted, all] = [absent, discarded, []]
+      .map((typists) => session.without(typists))
+      .map(({ title, tags, text }) => `${title}\n${tags}\n${text}`);
     if (without === all) return false;
-    const names = new Intl.ListFormat("en-GB").format(new Set(absent.map((one) => one.name)));
     this.autosave.show();
-    askAboutAbsent(this.form, names, difference(without, all))
+    const answer =
+      without === wanted
+        ? Promise.resolve(false)
+        : askAboutAbsent(this.form, listOf(doubted), difference(without, wanted));
+    answer
       .then(async (isWanted) => {
-        for (const one of isWanted ? absent : []) this.agreed.add(one.tab);
+        for (const one of isWanted ? doubted : []) this.agreed.add(one.tab);
         if (!isWanted) await this.leaveWithout(session, absent);
+        if (!isWanted && wanted !== all)
+          this.form.append(element("input", { type: "hidden", name: "left_out", value: listOf(discarded) }));
         this.form.requestSubmit();
       })
       .catch(() => this.attachments.say("Nothing was published. Press Done again."));
