@@ -269,7 +269,7 @@ async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     assert (body_of(held.record).name, copy.have_payload) == ("wing.bin", True) and payload
     assert store.read_now(lambda db: read_whole(db, store.files, payload)) == data
     assert ("Bruno", "kept-after-move") in await events(chiara)
-    assert await events(office.people[0]) == [("Bruno", "erased")]
+    assert await events(office.people[0]) == [("Bruno", "moved-away")]
 
 
 async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_seen(office: Office) -> None:
