@@ -243,7 +243,8 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         item = await page(ann, TEXT)
         edit = await change(cy, item, "desk", "counter")
         await settle()
-        assert (found := await ben.env.store.read(lambda db: get(db, parse_cid(item))))
+        found = await ben.env.store.read(lambda db: get(db, parse_cid(item)))
+        assert found
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
         forged = draft_next(first, text, (first.id,))
@@ -314,7 +315,8 @@ async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp
         async with unaware_of(ann.daemon.library.readers.change(item, MOVE), people, ben, cy):
             for person in (ben, cy):
                 found = await person.env.store.read(lambda db: get(db, parse_cid(item)))
-                assert found and (audience := found.record.audience)
+                assert found and found.record.audience
+                audience = found.record.audience
                 chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
                 [made] = await person.daemon.library.publisher.publish(
                     [Draft(chart, audience, is_attached=True)]
