@@ -52,7 +52,7 @@ def history_drafts(
         if isinstance(one.record.body, Comment)
     ]
     found = versions(db, item)
-    numbers = version_numbers(found, item)
+    numbers = version_numbers(found, item, state_of(db, item).late)
     for one in found:
         if one.shown and not is_notice(one.record):
             captured = stored_text(db, files, one.record)

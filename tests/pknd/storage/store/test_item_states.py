@@ -72,7 +72,7 @@ def assert_as_defined(db: sqlite3.Connection, item: Cid) -> None:
     defined, _ = item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
     assert state_of(db, item) == defined
     held = versions(db, item)
-    numbers = version_numbers(held, item)
+    numbers = version_numbers(held, item, defined.late)
     expected = sorted(((numbers[one.record.id], one.rowid) for one in held), reverse=True)
     assert [(number, one.rowid) for number, one in numbered_versions(db, item)] == expected
     assert count_versions(db, item) == len(held)
