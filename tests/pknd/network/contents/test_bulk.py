@@ -21,7 +21,7 @@ from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Rules, Sche
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import FetchSummary, PublishRequest, TextState
 from pkn_protocol.control.work import Progress
-from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid, raw_cid
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.network.channel.connection import Connection
@@ -226,9 +226,14 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         assert (await fetched(ben, item)).complete
-        for start in range(0, SIZE, MB):
-            chunk = data[start : start + MB]
-            ben.daemon.network.blocks._cache.slot(raw_cid(chunk)).keep(bytes(len(chunk)))
+        provider: Any = ben.daemon.network.blocks
+        give = provider.give
+
+        async def lie(link: Connection, cid: Cid) -> bytes | None:
+            block: bytes | None = await give(link, cid)
+            return bytes(MB) if block is not None and len(block) == MB else block
+
+        provider.give = lie
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         link = cat.daemon.network.channel.connections[ben.env.keys.device]
