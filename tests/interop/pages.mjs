@@ -1,4 +1,4 @@
-// The owner, heads, position and trash of a circle's item, by docs/spec/pages.md. Texts are not merged here.
+// The owner, heads, late versions, position and trash of a circle's item, by docs/spec/pages.md. Texts are not merged here.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import { blake2b } from '@noble/hashes/blake2b'
@@ -30,6 +30,17 @@ function linksOf (versions, drops) {
   return added.filter(([from, to]) => !reached(stated, [to]).has(from)).reduce(add, links)
 }
 
+function lateOf (versions, adminDrops, links) {
+  const stated = [
+    ...versions.filter(one => one.item).map(one => [one.id, Math.min(one.cleaned ?? 0, one.time + 365 * 86400000)]),
+    ...adminDrops.map(one => [String(one.about), one.cleaned ?? 0])
+  ]
+  const levelOf = one => Math.max(0, ...stated.filter(([id]) => reached(links, [one.id]).has(id)).map(([, level]) => level))
+  const level = Math.max(0, ...versions.map(levelOf))
+  const followed = reached(links, versions.filter(one => levelOf(one) === level).map(one => one.id))
+  return { level, late: versions.filter(one => !followed.has(one.id)).sort(compare).reverse().map(one => one.id) }
+}
+
 function stateOf (records, admin) {
   const [drops, places] = ['drop', 'place'].map(kind => records.filter(one => one.kind === kind))
   const versions = records.filter(one => !drops.includes(one) && !places.includes(one))
@@ -37,8 +48,12 @@ function stateOf (records, admin) {
   const governs = one => one.author === owner || one.author === admin
   const isOpen = versions.some(one => governs(one) && one.kind === 'page') || !versions.some(governs)
   const counts = one => governs(one) || !owner || (isOpen && ['page', 'drop', 'place'].includes(one.kind))
-  const counting = new Map(versions.filter(counts).map(one => [one.id, one]))
+  const ends = one => Boolean(one.item && one.ended) && one.author === admin
+  const isEnded = [...versions, ...drops].some(ends)
+  const counting = new Map(versions.filter(isEnded ? ends : counts).map(one => [one.id, one]))
   const links = linksOf(versions, drops.filter(counts))
+  const { level, late } = lateOf([...counting.values()], drops.filter(one => one.author === admin), links)
+  for (const id of late) counting.delete(id)
   const replaced = reached(links, [...counting.keys()].flatMap(id => links.get(id)))
   const heads = [...counting.values()].filter(one => !replaced.has(one.id)).sort(compare).reverse()
 
@@ -54,10 +69,12 @@ function stateOf (records, admin) {
   const trash = greatest(places.filter(one => one.trash === false || (one.trash && counts(one))))?.trash || []
   return {
     owner,
+    level,
+    late,
     heads: heads.map(one => one.id),
     path: position?.path ?? null,
     rank: position?.rank ?? null,
-    trashed: heads.every(one => trash.map(String).includes(one.id))
+    trashed: isEnded || heads.every(one => trash.map(String).includes(one.id))
   }
 }
 
