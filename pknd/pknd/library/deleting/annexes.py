@@ -42,9 +42,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
 _ACTS = {READ: "read", APPROVED: "approved"}
-_UNSIGNED = (
-    "This copy is not signed. For proof, download the file of signatures, and run `pkn verify` on it.\n"
-)
+_UNSIGNED = "This copy is not signed. For proof, download the file of signatures, and verify it with pkn.\n"
 
 
 def annexes_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
