@@ -62,8 +62,12 @@ def _serve(requests: socket.socket) -> list[int]:
     ended, waking = os.pipe2(os.O_NONBLOCK)
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(waking)
+    # select() refuses the high numbers that come from a test with many open files.
+    waiting = select.poll()
+    waiting.register(requests, select.POLLIN)
+    waiting.register(ended, select.POLLIN)
     while True:
-        if ended in select.select([requests.fileno(), ended], [], [])[0]:
+        if ended in dict(waiting.poll()):
             os.read(ended, 4096)
             _report_ends(channels)
             continue
