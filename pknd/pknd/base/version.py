@@ -3,3 +3,5 @@
 from importlib.metadata import version
 
 VERSION = version("pknd")
+AGENT = f"pkn/{VERSION}"
+"""The name of this program among peers."""

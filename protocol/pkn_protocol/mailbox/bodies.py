@@ -70,6 +70,8 @@ class Receipt:
     """A leaver's packs, which an admin reads first."""
     damaged: tuple[str, ...] = ()
     """The files that the signer asks their holders to post again."""
+    agent: str | None = None
+    """Program and version, as in `hello`."""
 
 
 @value_class
@@ -134,9 +136,14 @@ def read_pack(body: Sequence[bytes]) -> Pack:
 
 def write_message(message: Message) -> bytes:
     match message:
-        case Receipt(seen, refused, leaves, last, damaged):
+        case Receipt(seen, refused, leaves, last, damaged, agent):
             return write_fields(
-                seen=seen, refused=refused, leaves=[*map(CidLink, leaves)], last=last, damaged=damaged
+                seen=seen,
+                refused=refused,
+                leaves=[*map(CidLink, leaves)],
+                last=last,
+                damaged=damaged,
+                agent=agent or (),
             )
         case Knock(name, proof, device_record):
             return write_fields(name=name, proof=proof, device=device_record)
@@ -154,6 +161,7 @@ def read_message(kind: Kind, cover: Cover, body: Sequence[bytes]) -> Message:
                 fields.records("leaves", MOST_CHANGES),
                 fields.texts("last", MOST_NAMED, NAME_BYTES),
                 fields.texts("damaged", MOST_NAMED, NAME_BYTES),
+                fields.optional_text("agent", 64),
             )
         if kind is Kind.REFUSAL:
             state = JoinState(fields.integer("state", 0, 255))

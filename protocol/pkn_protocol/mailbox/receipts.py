@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.log import ChangeLog
 
 
-def plan_receipt(shelf: Shelf) -> tuple[Cover, Receipt] | None:
+def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, Receipt] | None:
     """Keep one receipt for this device. It is written again each day, and when it has news."""
     here = shelf.here
     # Also while somebody is due: an admin's machine removes them only after a comparison.
@@ -40,10 +40,10 @@ def plan_receipt(shelf: Shelf) -> tuple[Cover, Receipt] | None:
         # A leaver's daily receipt would begin the admin's wait anew.
         is_good = file.name not in shelf.damaged and (leaves or is_within(file.cover.time, DAY_MS, here.now))
         names_all = before >= set(seen) and set(said.damaged) >= set(damaged) and set(said.last) >= set(last)
-        if is_good and names_all and (said.refused, said.leaves) == (here.refused, leaves):
+        if is_good and names_all and (said.refused, said.leaves, said.agent) == (here.refused, leaves, agent):
             return None
     replaces = tuple(one.name for one in shelf.own(Kind.RECEIPT))[-MOST_NAMED:]
-    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged))
+    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged), agent)
     return here.make_cover(replaces), receipt
 
 
@@ -58,6 +58,12 @@ def last_heard(files: Iterable[File]) -> dict[tuple[AuthorId, DeviceId], int]:
         (min(one.cover.time, one.entry.found), one.cover.author, one.cover.device) for one in files
     )
     return {(author, device): time for time, author, device in times}
+
+
+def agents(shelf: Shelf) -> dict[DeviceId, str]:
+    """Find the program that wrote each device's latest receipt."""
+    receipts = sorted(shelf.receipts, key=lambda one: one[0].cover.time)
+    return {file.cover.device: said.agent for file, said in receipts if said.agent}
 
 
 def comparisons(shelf: Shelf) -> dict[tuple[AuthorId, DeviceId], int]:

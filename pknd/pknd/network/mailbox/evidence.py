@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 
 from pkn_protocol.mailbox.receipts import (
+    agents,
     comparisons,
     delivered_records,
     last_heard,
@@ -24,9 +25,9 @@ from pknd.storage.store.social.peers import heard
 
 
 def note_members(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None:
-    team, files = shelf.here.team, witnesses(shelf)
+    team, files, versions = shelf.here.team, witnesses(shelf), agents(shelf)
     for (author, device), time in last_heard(files).items():
-        heard(db, device, author, time)
+        heard(db, device, author, time, versions.get(device))
     for (author, _), time in comparisons(shelf).items():
         # A comparison that lies ahead was noted by a wrong clock.
         if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):

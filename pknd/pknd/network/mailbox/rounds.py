@@ -13,6 +13,7 @@ from pkn_protocol.mailbox.shelf import Shelf, Standpoint
 from pkn_protocol.mailbox.writing import Posting, Turn, mark_void, plan_deletions, plan_posting
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.team import Team
+from pknd.base.version import AGENT
 from pknd.network.mailbox.evidence import note_deliveries, note_members
 from pknd.network.mailbox.large_files import post_parts, sealed_in
 from pknd.network.mailbox.letters import write_letters
@@ -93,7 +94,7 @@ class Rounds:
         posting = await asyncio.to_thread(plan_posting, self._shelf(here), has_turn=has_turn)
         for plan in posting.packs:
             await packs.write(here, plan, self._unreadable)
-        if receipt := await asyncio.to_thread(plan_receipt, self._shelf(here)):
+        if receipt := await asyncio.to_thread(plan_receipt, self._shelf(here), AGENT):
             await storage.post_message(Kind.RECEIPT, *receipt)
         return posting
 

@@ -72,12 +72,15 @@ def met(
         _forget_strangers(db)
 
 
-def heard(db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int) -> None:
+def heard(
+    db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, version: str | None = None
+) -> None:
     """Note a sign of life that came without a connection, as through a mailbox."""
     db.execute(
-        "INSERT INTO peer (device, author, found, last_seen) VALUES (?1, ?2, 'inbound', ?3)"
-        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3 WHERE coalesce(last_seen, 0) < ?3",
-        (device, author, time),
+        "INSERT INTO peer (device, author, found, last_seen, version) VALUES (?1, ?2, 'inbound', ?3, ?4)"
+        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version)"
+        " WHERE coalesce(last_seen, 0) < ?3 OR (last_seen = ?3 AND coalesce(version, '') != ?4)",
+        (device, author, time, version),
     )
 
 
