@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
-from pknd.base.version import VERSION
+from pknd.base.version import AGENT
 from pknd.network.channel.network import Network
 from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
@@ -158,7 +158,7 @@ class NetworkWing:
             Surroundings(
                 env,
                 storage.home.keys,
-                lambda: config.config.proxy,
+                lambda: config.config,
                 people,
                 sync,
                 changes,
@@ -315,7 +315,7 @@ async def _channel(storage: StorageWing) -> Network:
         author=env.keys.author,
         device_key=env.keys.device_key,
         device_record=held.record.block,
-        agent=f"pkn/{VERSION}",
+        agent=AGENT,
         random_bytes=env.random_bytes,
         clock=env.monotonic,
         find_tunnel=partial(find_tunnel, lambda: storage.config.config),

@@ -57,11 +57,14 @@ class Tunnel:
             raise self.failure("does not answer as an HTTP proxy") from None
         except (OSError, UnicodeError):
             raise self.failure("is not reachable") from None
+        raise self.refusal(status)
+
+    def refusal(self, status: int) -> ProxyFailed:
         if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
-            raise self.failure(f"{'refuses the' if self.proxy.user else 'wants a'} user name and password")
+            return self.failure(f"{'refuses the' if self.proxy.user else 'wants a'} user name and password")
         if status == HTTPStatus.FORBIDDEN and self.port != 443:
-            raise self.failure("forbids the connection (status 403), as many do for all ports but 443")
-        raise self.failure(f"did not connect (status {status})")
+            return self.failure("forbids the connection (status 403), as many do for all ports but 443")
+        return self.failure(f"did not connect (status {status})")
 
     async def _ask(self, connection: socket.socket) -> int:
         loop, target = asyncio.get_running_loop(), _authority(self.host, self.port)
@@ -79,7 +82,9 @@ class Tunnel:
         return ReplyHead(head.partition(HEAD_END)[0]).status
 
 
-async def find_tunnel(config: Callable[[], Config], host: str, port: int) -> Tunnel | None:
+async def find_tunnel(
+    config: Callable[[], Config], host: str, port: int, scheme: str = "https"
+) -> Tunnel | None:
     """Return the tunnel to a listener; None without a proxy, and for local addresses.
 
     Raises:
@@ -90,7 +95,7 @@ async def find_tunnel(config: Callable[[], Config], host: str, port: int) -> Tun
         return None
     try:
         # This also refuses the line breaks that a name in an invitation could have.
-        url = URL.build(scheme="https", host=host, port=port)
+        url = URL.build(scheme=scheme, host=host, port=port)
         name = url.raw_host or ""
         proxy = await asyncio.to_thread(proxy_for, url, settings.proxy)
     except ValueError:

@@ -254,7 +254,7 @@ class Mailbox:
             env, saved = self._env, self.saved
             if self._place is None:
                 login = await asyncio.to_thread(read_login, self._around.keys_folder, saved.address)
-                self._place = open_place(saved.address, login, env, self._around.proxy)
+                self._place = open_place(saved.address, login, env, self._around.config)
             entries = await env.store.read(lambda db: read_entries(db, saved.number))
             record = await env.store.read(lambda db: device_block(db, env.keys.device))
             storage = Storage(env, self._place, Catalogue(entries), record or b"")

@@ -143,7 +143,7 @@ class MailboxService:
         address, inside = await asyncio.to_thread(check_address, saved.address, self._env.home)
         login = login or inside or await asyncio.to_thread(read_login, keys, address)
         async with self._changing:
-            place = open_place(address, login, self._env, self._around.proxy)
+            place = open_place(address, login, self._env, self._around.config)
             box = Mailbox(self._around, replace(saved, address=address), place)
             try:
                 # A member who mistypes the place must not begin a second mailbox there.

@@ -19,6 +19,7 @@ from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
+from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 
 
@@ -46,7 +47,7 @@ class MailboxState:
 class Surroundings:
     env: Environment
     keys_folder: Path
-    proxy: Callable[[], str]
+    config: Callable[[], Config]
     people: People
     sync: Sync
     changes: ChangeExchange

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import socket
 import time
 from contextlib import asynccontextmanager, nullcontext
 from hashlib import sha256
@@ -22,14 +23,15 @@ from pknd.network.mailbox.places.s3 import sign_request
 from pknd.storage.keys.logins import Login, keep_login, read_login
 from tests.support.disk import small_volume
 from tests.support.settling import settle
-from tests.support.storages import PASSWORD, rclone_webdav, seaweed_s3
+from tests.support.storages import PASSWORD, free_ports, rclone_webdav, seaweed_s3
 
 
 @asynccontextmanager
-async def opened(text, tmp_path, *, hours_off=0, proxy="off"):
+async def opened(text, tmp_path, *, hours_off=0, proxy="off", intranet=()):
+    config: Any = SimpleNamespace(proxy=proxy, intranet=intranet)
     now = int((time.time() + hours_off * 3600) * 1000)
     env: Any = SimpleNamespace(now=lambda: now, random_bytes=os.urandom, chance=lambda: 0.5)
-    place = open_place(*check_address(str(text), tmp_path / "home"), env, lambda: proxy)
+    place = open_place(*check_address(str(text), tmp_path / "home"), env, lambda: config)
     try:
         yield place
     finally:
@@ -179,7 +181,41 @@ async def test_webdav_changes_to_digests_and_keeps_its_password_from_other_serve
         assert await failure_of(place.read("b", 9)) is Failure.UNREACHABLE and not strayed
 
 
-async def test_s3_learns_its_region_through_the_proxy(tmp_path):
+@pytest.fixture
+def name_server(monkeypatch):
+    """Give this list's answers for storage.example in turn. None, or no answer, means an unknown name."""
+    answers: list[str | None] = []
+    real = socket.getaddrinfo
+
+    def look_up(host, *more, **named):
+        if host == "storage.example" and not (host := answers and answers.pop(0)):
+            raise socket.gaierror(socket.EAI_NONAME, "unknown name")
+        return real(host, *more, **named)
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+    return answers
+
+
+@pytest.mark.parametrize("intranet", [(), ("storage.example",)])
+async def test_the_offices_own_storage_is_reached_without_the_proxy(tmp_path, name_server, intranet):
+    name_server += ["127.0.0.1"] * (1 if intranet else 2)
+    async with answering((200, {}, "a")) as (host, _), answering((200, {}, "b")) as (proxy, proxied):
+        address = f"s3+http://{host.replace('127.0.0.1', 'storage.example')}/team"
+        async with opened(address, tmp_path, proxy=f"http://{proxy}", intranet=intranet) as place:
+            assert await place.read("a", 9) == b"a" and not proxied
+
+
+async def test_a_laptop_away_from_its_proxy_reaches_the_storage_directly(tmp_path, name_server):
+    async with answering((200, {}, "a")) as (host, _):
+        address = f"s3+http://{host.replace('127.0.0.1', 'storage.example')}/team"
+        async with opened(address, tmp_path, proxy=f"http://127.0.0.1:{free_ports(1)[0]}") as place:
+            with pytest.raises(PlaceError, match=r"the proxy 127\S+ is not reachable"):
+                await place.read("a", 9)
+            name_server += [None, "127.0.0.1"]
+            assert [await place.read("a", 9) for _ in range(2)] == [b"a", b"a"]
+
+
+async def test_s3_learns_its_region_through_the_proxy(tmp_path, name_server):
     async with (
         answering((400, {}, "<Error><Region>eu-north-1</Region></Error>"), (200, {}, "a")) as (
             host,

@@ -14,6 +14,7 @@ from pknd.base import places as networks
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.places.folder import Folder
 from pknd.network.mailbox.places.place import ROOT, Place
+from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 from pknd.storage.keys.logins import Login
 
@@ -81,8 +82,8 @@ def _check_server(text: str) -> tuple[str, Login | None]:
     return str(bare), Login(url.user, url.password or "") if url.user else None
 
 
-def open_place(address: str, login: Login | None, env: Environment, proxy: Callable[[], str]) -> Place:
-    """Open a checked address without touching the storage. `proxy` returns the setting of that name."""
+def open_place(address: str, login: Login | None, env: Environment, config: Callable[[], Config]) -> Place:
+    """Open a checked address without touching the storage."""
     if not is_server(address):
         return Folder(Path(address), env.now, env.random_bytes)
     # These load the XML parser, which a folder does not need.
@@ -90,5 +91,5 @@ def open_place(address: str, login: Login | None, env: Environment, proxy: Calla
     from pknd.network.mailbox.places.server import Server
     from pknd.network.mailbox.places.webdav import WebDav
 
-    url, server = URL(address), Server(address, proxy, env.chance)
+    url, server = URL(address), Server(address, config, env.chance)
     return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDav(url, login, server)

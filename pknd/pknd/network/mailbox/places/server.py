@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import io
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
 
@@ -13,13 +14,13 @@ from lxml import etree
 from yarl import URL
 
 from pkn_protocol.values import value_class
-from pknd.base.places import Place, place_of_host
 from pknd.formats.http_client.authorities import verifying_context
 from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body
-from pknd.formats.http_client.failures import FetchError, broken, refused
-from pknd.formats.http_client.proxies import proxy_for
+from pknd.formats.http_client.failures import broken, refused
+from pknd.network.channel.tunnels import ProxyFailed, find_tunnel
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.storage.config.settings import Config
 
 LISTING_BYTES = 64 * 1024 * 1024
 MOST_PAGES = 2000
@@ -33,6 +34,7 @@ _MOST_PAUSE_SECONDS = 3600
 _CONNECT_SECONDS = 15
 _SILENT_SECONDS = 60
 _LEAST_BYTES_A_SECOND = 20_000
+_UNREACHED = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.ClientHttpProxyError)
 
 
 @value_class
@@ -50,11 +52,13 @@ class Reply:
 
 
 class Server:
-    """`address` names the storage in messages. `proxy` returns the setting, `chance` a number below 1."""
+    """`address` names the storage in messages. `chance` returns a number below 1."""
 
-    def __init__(self, address: str, proxy: Callable[[], str], chance: Callable[[], float]) -> None:
+    def __init__(self, address: str, config: Callable[[], Config], chance: Callable[[], float]) -> None:
         self.address = address
-        self._proxy = proxy
+        self._config = config
+        self._last_way: dict[object, URL | None] = {}
+        """The proxy of the last answer, or None. It saves each request a lookup, or a dead proxy's delay."""
         self._chance = chance
         self._session: aiohttp.ClientSession | None = None
         self._paused_until = 0.0
@@ -82,9 +86,6 @@ class Server:
             await asyncio.sleep(max(wait, 0))
             try:
                 reply = await self._send(method, url, headers, data, most, middlewares)
-            except FetchError as error:
-                failure = error
-                break
             except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
                 failure = broken(url.host or "", error)
                 if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
@@ -132,16 +133,36 @@ class Server:
                 link = response.links.get("next")
                 return Reply(response.status, response.headers, body, URL(link["url"]) if link else None)
 
-        is_local = place_of_host(url.host or "") is not Place.INTERNET
-        if is_local or (proxy := await asyncio.to_thread(proxy_for, url, self._proxy())) is None:
-            return await send(None)
+        key = url.origin(), self._config().proxy, self._config().intranet
+        if key in self._last_way:
+            with suppress(*_UNREACHED):
+                return await send(self._last_way[key])
+        self._last_way = {}
+        reply, self._last_way[key] = await self._send_any_way(url, send)
+        return reply
+
+    async def _send_any_way(
+        self, url: URL, send: Callable[[URL | None], Awaitable[Reply]]
+    ) -> tuple[Reply, URL | None]:
+        """Go the way of a peer: by the proxy, and else directly, since a laptop leaves its office."""
         try:
-            return await send(proxy)
-        except aiohttp.ClientHttpProxyError as error:
-            raise refused(f"the proxy {proxy.host}", error.status, {}) from None
-        except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
-            message = f"the proxy {proxy.host} is not reachable"
-            raise PlaceError(Failure.UNREACHABLE, message, "check the setting proxy") from error
+            tunnel = await find_tunnel(self._config, url.host or "", url.port or 0, url.scheme)
+        except ProxyFailed as error:
+            failure = error
+        else:
+            if tunnel is None:
+                return await send(None), None
+            try:
+                return await send(tunnel.proxy), tunnel.proxy
+            except aiohttp.ClientSSLError:
+                raise
+            except aiohttp.ClientHttpProxyError as error:
+                failure = tunnel.refusal(error.status)
+            except _UNREACHED:
+                failure = tunnel.failure("is not reachable")
+        with suppress(*_UNREACHED):
+            return await send(None), None
+        raise PlaceError(Failure.UNREACHABLE, str(failure), "check the setting proxy")
 
     def check(self, reply: Reply) -> None:
         """Raise the `PlaceError` of a reply that is no success."""
