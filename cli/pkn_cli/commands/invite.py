@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import click
 
 from pkn_cli import options
-from pkn_cli.client import read
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import age, ago
+from pkn_cli.invitation_file import write_invitation_file
+from pkn_cli.output.amounts import age, ago, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
@@ -24,6 +27,16 @@ from pkn_protocol.control.invitations import (
     Invitation,
     InvitationState,
     InviteRequest,
+)
+from pkn_protocol.control.status import IDENTITY
+from pkn_protocol.invitations.message import write_message
+
+_message = click.option("--message", is_flag=True, help="Print a message to mail, which says what to do.")
+_file = click.option(
+    "--file",
+    type=click.Path(path_type=Path),
+    metavar="PATH",
+    help="Save it in this folder or under this name, as a file that opens by double-click.",
 )
 
 
@@ -43,6 +56,7 @@ def invite() -> None:
         "pkn invite new --name Bruno --expires 12h",
         "pkn invite new --team aero",
         "pkn invite new --team aero --reader",
+        "pkn invite new --team aero --message --file .",
     ],
 )
 @click.option(
@@ -56,6 +70,8 @@ def invite() -> None:
 @options.addresses
 @options.team("Make a link with which many people join your team.")
 @click.option("--reader", is_flag=True, help="With --team: the people join as readers, who cannot edit.")
+@_message
+@_file
 def new(
     app: App,
     minutes: int | None,
@@ -63,6 +79,8 @@ def new(
     addresses: tuple[str, ...],
     circle: str | None,
     reader: bool,
+    message: bool,
+    file: Path | None,
 ) -> None:
     """Make an invitation for one person, or a link for a team.
 
@@ -81,8 +99,30 @@ def new(
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
-    print_invitation(app, app.result(Invitation, reply))
+    _hand_out(app, reply, message=message, file=file)
     app.note(old_versions_note())
+
+
+def _hand_out(app: App, reply: JsonObject, *, message: bool, file: Path | None) -> None:
+    if not (message or file):
+        print_invitation(app, app.result(Invitation, reply))
+        return
+    made = read(Invitation, reply)
+    if made.state is not InvitationState.OPEN or made.kind == "device":
+        why = "is for a machine of your own" if made.kind == "device" else "no longer works"
+        raise Failure(
+            ErrorCode.CONFLICT, f"invitation {made.number} {why}", f"to make one: {typed('invite')}"
+        )
+    written = write_message(made, inviter=app.client.call(IDENTITY).name, until=moment(made.expires))
+    try:
+        saved = None if file is None else str(write_invitation_file(file, written))
+    except OSError as error:
+        hint = f"to save the invitation elsewhere: {typed(f'invite show {made.number} --file PATH')}"
+        raise Failure("system", f"{file} cannot be written: {error.strerror}", hint) from None
+    app.result(Invitation, {**reply, "message": written.text, "file": saved})
+    print_invitation(app, made, message=written.text if message else None)
+    if saved:
+        app.note(f"saved as {harmless(saved)}, which opens by double-click")
 
 
 @invite.command(
@@ -127,16 +167,15 @@ def _state(one: Invitation) -> str:
     examples=["pkn invite show 3"],
 )
 @click.argument("number", type=click.IntRange(1))
-def show(app: App, number: int) -> None:
+@_message
+@_file
+def show(app: App, number: int, message: bool, file: Path | None) -> None:
     """Show an invitation again."""
     reply = app.client.json(INVITATIONS)
     for document in reply.get("invitations") or ():
         one = read(Invitation, document)
         if one.number == number:
-            if app.json:
-                app.print_json(document)
-            else:
-                print_invitation(app, one)
+            _hand_out(app, document, message=message, file=file)
             return
     raise Failure(
         ErrorCode.NO_SUCH_INVITATION,

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import sys
+from pathlib import Path
+
 import click
 
 from pkn_cli import options
@@ -10,6 +14,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
+from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
@@ -24,6 +29,7 @@ from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.mailboxes import GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
+from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_file
 from pkn_system import system
 
 
@@ -32,6 +38,7 @@ from pkn_system import system
     prints="what your daemon now knows about the inviter or the team, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
+        'pkn join "Join aero.pkninvite"',
         "pkn join",
     ],
 )
@@ -46,6 +53,8 @@ def join(
     app: App, words: tuple[str, ...], name: str | None, number: int | None, mailbox: str | None, yes: bool
 ) -> None:
     """Accept an invitation, or list those that are waiting.
+
+    INVITATION may be the whole message in quotes, its file, or - for standard input.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
     earlier items too. You need not compare fingerprints. Undo: pkn untrust.
@@ -64,9 +73,18 @@ def join(
             raise click.UsageError("give an invitation or --give-up, not both")
         _give_up(app, number)
     elif words:
-        _join(app, " ".join(words), name, None if mailbox is None else place_of(mailbox), yes=yes)
+        _join(app, _text_of(" ".join(words)), name, None if mailbox is None else place_of(mailbox), yes=yes)
     else:
         _list(app)
+
+
+def _text_of(given: str) -> str:
+    if given == "-":
+        return decode_file(sys.stdin.buffer.read(MOST_FILE_BYTES))
+    is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given and "PKN2" not in given
+    if is_file_name or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
+        return read_invitation_file(Path(given))
+    return given
 
 
 def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | None, *, yes: bool) -> None:

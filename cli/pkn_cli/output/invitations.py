@@ -16,8 +16,8 @@ _OTHER_LINES = 5
 """The text of the invitation, the notes and the prompt."""
 
 
-def print_invitation(app: App, one: Invitation) -> None:
-    """Print an invitation. Its QR code appears on a terminal that has room for it."""
+def print_invitation(app: App, one: Invitation, *, message: str | None = None) -> None:
+    """Print an invitation, or a message with it. Its QR code appears on a terminal that has room for it."""
     if one.state is not InvitationState.OPEN:
         app.say(harmless(one.invitation))
         was = "expired" if one.state is InvitationState.EXPIRED else "was used"
@@ -31,10 +31,10 @@ def print_invitation(app: App, one: Invitation) -> None:
             again += f" --team {system.shell_word(one.circle)}{' --reader' if one.reader else ''}"
         app.note(f"it {event}; to make another one: {again}")
         return
-    code = qr_code(one.invitation, beside=_OTHER_LINES)
+    code = [] if message else qr_code(one.invitation, beside=_OTHER_LINES)
     for line in code:
         app.say(line)
-    app.say(harmless(one.invitation))
+    app.say(harmless(message or one.invitation, lines=True).rstrip())
     if one.kind == "device":
         app.note(f"on your new machine type: pkn up --join TEXT; it works once, until {moment(one.expires)}")
         app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
@@ -53,5 +53,5 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.note(one.open_port)
     if one.local and not one.mailbox:
         app.note("only people on this machine can use it: your daemon listens on no other address")
-    if not code and is_terminal(sys.stdout):
+    if not (code or message) and is_terminal(sys.stdout):
         app.note(f"the window is too small for the QR code; enlarge it: {typed(f'invite show {one.number}')}")

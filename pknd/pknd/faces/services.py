@@ -172,8 +172,11 @@ class FeedsService(Protocol):
 class BrowserService(Protocol):
     """The web interface."""
 
-    async def open(self) -> str:
+    async def open(self, target: str = "/") -> str:
         """Serve the web interface, and invite one browser by the address that this returns."""
+
+    async def offer(self, invitation: str) -> str:
+        """The same, for the form that joins with this invitation."""
 
     async def shut(self) -> None:
         """Stop the web interface, and forget the browsers that were let in."""

@@ -8,6 +8,7 @@ from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.mailboxes import MailboxPlace
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.status import BrowserAddress
 from pkn_protocol.values import dataclass
 
 
@@ -84,6 +85,13 @@ class JoinRequest:
 
 
 @dataclass(frozen=True, slots=True)
+class OfferRequest:
+    """`invitation` is the text of an invitation file. The browser shows it, and only its user joins."""
+
+    invitation: str
+
+
+@dataclass(frozen=True, slots=True)
 class Unreached:
     """Address at which the inviter was not reached, and why."""
 
@@ -136,3 +144,6 @@ REMOVE_INVITATION = Route("DELETE /v1/invitations/{number}", NOTHING, Invitation
 JOINS = Route("GET /v1/joins", NOTHING, Joins, "List accepted invitations that have not joined yet")
 JOIN = Route("POST /v1/joins", JoinRequest, Joining, "Accept an invitation, and reply after the first try")
 GIVE_UP_JOIN = Route("DELETE /v1/joins/{number}", NOTHING, Joining, "Stop trying to join")
+OPEN_INVITATION = Route(
+    "POST /v1/browser/invitation", OfferRequest, BrowserAddress, "Let one browser in, at the form that joins"
+)

@@ -91,6 +91,9 @@ def _daemon(router: Router, to: Services) -> None:
     async def open_browser() -> status.BrowserAddress:
         return status.BrowserAddress(await to.browser.open())
 
+    async def open_invitation(asked: invitations.OfferRequest) -> status.BrowserAddress:
+        return status.BrowserAddress(await to.browser.offer(asked.invitation))
+
     async def close_browser() -> status.BrowserAddress:
         await to.browser.shut()
         return status.BrowserAddress(None)
@@ -115,6 +118,7 @@ def _daemon(router: Router, to: Services) -> None:
     bind(status.SET_SETTING, lambda key, asked: to.config.set(key, asked.value))
     bind(status.UNSET_SETTING, to.config.unset)
     bind(status.OPEN_BROWSER, open_browser)
+    bind(invitations.OPEN_INVITATION, open_invitation)
     bind(status.CLOSE_BROWSER, close_browser)
     bind(phones.PHONES, to.phones.phones)
     bind(phones.PAIR_PHONE, to.phones.pair)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from aiohttp import web
+from cachetools import FIFOCache
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from multidict import MultiMapping
 
@@ -66,6 +67,7 @@ ON_PHONE = web.AppKey("on_phone", bool)
 IN_PLACE = "Pkn-View"
 """The header with which static/workplace/navigation.js fetches the view that a link leads to."""
 _MOST_DIGITS = 9
+_MOST_OFFERS = 16
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
@@ -193,6 +195,8 @@ class Face:
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
         self.pending = PendingFiles(random_bytes)
+        self.offers: FIFOCache[str, str] = FIFOCache(_MOST_OFFERS)
+        """The texts of invitation files that were opened."""
         self._saved: dict[str, dict[str, Any]] = {}
         self._near: tuple[int, Near] | None = None
         self._templates = _Templates(

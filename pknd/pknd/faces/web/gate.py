@@ -30,21 +30,21 @@ class Gate:
         self._secret = secret
         self._random = random_bytes
         self._monotonic = monotonic
-        self._invitations: FIFOCache[str, float] = FIFOCache(_MOST_INVITATIONS)
+        self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MOST_INVITATIONS)
 
-    def invite(self) -> str:
-        """Make an invitation: the last part of an address that opens once."""
+    def invite(self, target: str = "/") -> str:
+        """Make an invitation: the last part of an address that opens once, and leads to `target`."""
         token = _text(self._random(_TOKEN_BYTES))
-        self._invitations[token] = self._monotonic() + INVITATION_SECONDS
+        self._invitations[token] = self._monotonic() + INVITATION_SECONDS, target
         return token
 
-    def enter(self, token: str) -> str | None:
-        """Take an invitation; the cookie for who brought it, None where it is not good (any more)."""
-        until = self._invitations.pop(token, None)
+    def enter(self, token: str) -> tuple[str, str] | None:
+        """Take an invitation; the cookie and the target, None where it is not good (any more)."""
+        until, target = self._invitations.pop(token, (None, ""))
         if until is None or until < self._monotonic():
             return None
         name = _text(self._random(_TOKEN_BYTES))
-        return f"{name}.{self._signed(name, 'cookie')}"
+        return f"{name}.{self._signed(name, 'cookie')}", target
 
     def knows(self, cookie: str) -> bool:
         """Tell whether this gate issued a cookie."""

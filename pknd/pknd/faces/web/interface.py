@@ -37,15 +37,21 @@ class WebInterface:
         self.phones = PhoneAccess(env, config, self._phone_application)
         self._turn = asyncio.Lock()
 
-    async def open(self) -> str:
-        """Return an address that admits one browser.
+    async def open(self, target: str = "/") -> str:
+        """Return an address that admits one browser, and leads it to the path `target`.
 
         Raises:
             DomainError: no port can be had.
         """
         face = await self.start()
         await self.phones.resume()
-        return f"http://{HOST}:{face.port}/enter/{face.gate.invite()}"
+        return f"http://{HOST}:{face.port}/enter/{face.gate.invite(target)}"
+
+    async def offer(self, invitation: str) -> str:
+        """Return such an address for the form that joins. Addresses are logged, so it lacks the secret."""
+        key = self._env.random_bytes(8).hex()
+        (await self.start()).offers[key] = invitation
+        return await self.open(f"/join?offer={key}")
 
     async def was_opened(self) -> bool:
         """Tell whether browsers may have a bookmark that lets them in."""

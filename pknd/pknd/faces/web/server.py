@@ -17,7 +17,7 @@ from pknd.faces.control.replies import explained
 from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
 from pknd.faces.web.editors import copies, drafts, editing, preview, suggestions, together, writing
-from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
+from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name, go_to, own_address
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
@@ -133,10 +133,15 @@ async def _with_headers(request: web.Request, response: web.StreamResponse) -> N
 async def _enter(request: web.Request) -> web.StreamResponse:
     """Let a browser in that brings an invitation."""
     face = request.app[FACE]
-    cookie = face.gate.enter(request.match_info["token"])
-    if cookie is None:
+    admitted = face.gate.enter(request.match_info["token"])
+    if admitted is None:
         return face.stranger(request)
-    response = web.Response(status=303, headers={"Location": "/"})
+    cookie, target = admitted
+    target = own_address(request.query.get("to", target)) or "/"
+    response = go_to(target)
+    if request.headers.get("Sec-Fetch-Site") in ("same-site", "cross-site"):
+        # A redirect would still count as the other site's request, such as the icon's waiting page.
+        response = web.Response(headers={"Refresh": f"0; url={target}"}, content_type="text/html")
     response.set_cookie(
         cookie_name(face.port), cookie, max_age=COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
     )

@@ -66,7 +66,7 @@ class Joins:
         Raises:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
         """
-        content = self._read(request.invitation)
+        content = self.check(request.invitation)
         petname, now = self._petname(request.petname, content), self._env.now()
         text = write_invitation(content)
 
@@ -157,7 +157,8 @@ class Joins:
         await self._people.circles_changed(())
         attempt.ended, attempt.circle, attempt.inviter = None, rival.id, rival.owner
 
-    def _read(self, text: str) -> Invitation:
+    def check(self, text: str) -> Invitation:
+        """Read an invitation, and refuse one that cannot work. This dials nobody."""
         content = checked_invitation(text)
         if content.kind is Kind.DEVICE:
             raise DomainError(

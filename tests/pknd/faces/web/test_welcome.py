@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 
 import pytest
 
@@ -12,7 +13,8 @@ from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.records.ids import did_key
 from tests.support.authoring import seen
 from tests.support.inside import DEADLINE_SECONDS, Inside
-from tests.support.page import browser_of, published
+from tests.support.page import browser_of, part_of, published
+from tests.support.settling import settle
 
 
 @pytest.mark.slow
@@ -68,4 +70,32 @@ async def test_the_link_is_optional(tmp_path):
     new = Inside("new", tmp_path)
     new.settings = {"web": "true"}
     async with new.running(), browser_of(new.daemon) as browser:
-        assert "Hello, Zoë." in (await browser.send("/welcome", name="Zoë"))[1]
+        _, editor = await browser.send("/welcome", name="Zoë")
+        assert re.search(r'name="to"[^>]* value="private"[^>]* checked', editor)
+        assert "Hello, Zoë." in (await browser.get("/"))[1]
+
+
+async def test_a_founder_mails_a_file_and_only_the_click_joins(tmp_path):
+    anna, new = Inside("anna", tmp_path), Inside("new", tmp_path)
+    anna.settings = new.settings = {"web": "true"}
+    async with anna.running(), new.running(), browser_of(anna.daemon) as hers, browser_of(new.daemon) as his:
+        assert "Write the first page" in (await hers.send("/welcome", name="Anna", team="aero"))[1]
+        await published(anna, "# Home\n\nWind tunnels.", "aero")
+        assert "mailto:?subject=Join%20aero" in (await hers.send("/invitations", circle="aero"))[1]
+        _, file = await hers.send("/invitations/1/file")
+
+        async def opened(text: str) -> str:
+            return (await his.get((await new.daemon.faces.browser.offer(text)).removeprefix(his.address)))[1]
+
+        assert "The end of the invitation is missing" in await opened(file[:-9])
+        form = part_of(await opened(file), "main")
+        assert form.find(".//h1").text_content() == "Join aero" and form.forms[0].fields["link"] == file
+        await settle()
+        assert not (await new.daemon.network.joins.joins()).joins
+        assert not (await anna.daemon.social.circles.circle("aero")).members
+        quoted = textwrap.indent(textwrap.fill(file, 60), "> > ")
+        assert "Wind tunnels." in (await his.send("/join", name="Bruno", link=quoted))[1]
+
+        await hers.send("/invitations")
+        posing = await opened("Team: aero\n" + (await hers.send("/invitations/2/file"))[1])
+        assert "leads into no team" in posing and "Your name" not in posing

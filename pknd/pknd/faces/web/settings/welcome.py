@@ -1,15 +1,20 @@
-"""The first visit, which asks for a name and a team's invitation link."""
+"""The first visit with its three ways. The form for joining serves later too."""
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Mapping
 from functools import partial
 from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JoinRequest
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.invitations.message import INVITER, MOST_FILE_BYTES, TEAM, decode_file, read_claim
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
@@ -21,21 +26,65 @@ from pknd.storage.store.changes import Topic
 _FRONT_PAGE_SECONDS = 6.0
 """A team without a front page keeps its newcomers waiting so long."""
 _GATHER_SECONDS = 0.1
-_UNREACHED = "Nobody who can let you in is within reach. pkn goes on trying until the link expires."
+_UNREACHED = "Nobody who can let you in is online. pkn goes on trying until the invitation expires."
+_FIELDS = ("name", "link", "team", "login", "sure")
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/welcome", _ask), web.post("/welcome", _begin)]
+    return [
+        web.get("/welcome", _choose),
+        web.post("/welcome", _begin),
+        web.get("/join", _offer),
+        web.post("/join", _begin),
+    ]
 
 
-async def _ask(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
+async def _choose(request: web.Request) -> web.StreamResponse:
+    face, way = request.app[FACE], request.query.get("way", "")
     if not await face.services.identity.awaits_name():
         return go_to("/")
-    return face.render(
+    if way in ("team", "notes"):
+        return _form(request, way, await _defaults(face))
+    return face.render(request, "welcome/ways.html")
+
+
+async def _offer(request: web.Request) -> web.StreamResponse:
+    """Show the form for joining, filled in if an invitation file was opened. This dials nobody."""
+    face = request.app[FACE]
+    typed, text = await _defaults(face), face.offers.get(request.query.get("offer", ""))
+    if text is None:
+        return _form(request, "join", typed)
+    try:
+        is_team = face.services.joins.check(text).kind is Kind.CIRCLE
+    except DomainError as error:
+        return _form(request, "join", typed, trouble=error)
+    offer = {"is_team": is_team, "team": read_claim(text, TEAM), "inviter": read_claim(text, INVITER)}
+    return _form(request, "join", typed | {"link": text}, offer=offer)
+
+
+async def _defaults(face: Face) -> dict[str, str]:
+    if not await face.services.identity.awaits_name():
+        return {}
+    return {"name": "", "login": "" if system.login_risk else "on"}
+
+
+def _form(
+    request: web.Request,
+    way: str,
+    typed: Mapping[str, str],
+    *,
+    trouble: DomainError | None = None,
+    offer: Mapping[str, object] | None = None,
+) -> web.StreamResponse:
+    return request.app[FACE].render(
         request,
-        "welcome.html",
-        typed={"login": "" if system.login_risk else "on"},
+        "welcome/form.html",
+        status=422 if trouble else 200,
+        way=way,
+        is_new="name" in typed,
+        typed={**dict.fromkeys(_FIELDS, ""), **typed},
+        trouble=trouble,
+        offer=offer,
         login_risk=system.login_risk,
     )
 
@@ -43,39 +92,59 @@ async def _ask(request: web.Request) -> web.StreamResponse:
 async def _begin(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
-    typed = {name: field(fields, name).strip() for name in ("name", "link", "login")}
-    asks_for_place = has_mailbox(typed["link"])
+    typed = {name: field(fields, name).strip() for name in _FIELDS if name in fields}
+    if await face.services.identity.awaits_name():
+        typed.setdefault("name", "")
+    if isinstance(upload := fields.get("file"), web.FileField):
+        with upload.file as file:
+            typed["link"] = decode_file(await asyncio.to_thread(file.read, MOST_FILE_BYTES))
+    link = typed.get("link", "")
+    way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
     try:
-        if not typed["name"]:
-            raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
-        # First, because the team lists a newcomer by the name that they have when they join.
-        await face.services.config.set("name", typed["name"])
-        address, warnings = (
-            await _join(face, typed["link"]) if typed["link"] and not asks_for_place else ("/", [])
-        )
+        address, warnings = await _take_way(face, way, typed)
     except DomainError as error:
-        return face.render(
-            request, "welcome.html", status=422, typed=typed, trouble=error, login_risk=system.login_risk
-        )
-    if typed["login"]:
+        return _form(request, way, typed, trouble=error)
+    if typed.get("login"):
         try:
             await run_service((await face.services.status.status()).home, "install")
         except DomainError as error:
             warnings.append(error.message)
     onward = face.saved(request, address, warnings)
-    return await mailbox_form(request, {"link": typed["link"]}) if asks_for_place else onward
+    return await mailbox_form(request, {"link": link}) if has_mailbox(link) else onward
 
 
-async def _join(face: Face, link: str) -> tuple[str, list[str]]:
-    """Accept an invitation. Return the address to go to, and warnings to show there."""
-    joining = await face.services.joins.join(JoinRequest(link))
+async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str, list[str]]:
+    """Return the address to go to, and warnings to show there."""
+    link = typed.get("link", "")
+    if typed.get("name") == "":
+        raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
+    if way == "join":
+        if not link:
+            raise DomainError(ErrorCode.BAD_REQUEST, "paste the invitation, or choose its file")
+        face.services.joins.check(link)
+    if "name" in typed:
+        # Before the rest, because a team lists people by the name that they have when they join.
+        await face.services.config.set("name", typed["name"])
+    if way == "notes":
+        return "/write?to=private", []
+    if way == "team":
+        return _team_address((await face.services.circles.new(typed["team"], CircleRequest())).name), []
+    return ("/", []) if has_mailbox(link) else await _join(face, JoinRequest(link, yes="sure" in typed))
+
+
+async def _join(face: Face, wanted: JoinRequest) -> tuple[str, list[str]]:
+    joining = await face.services.joins.join(wanted)
     if joining.person is not None and joining.circle is None:
         return f"/people/{joining.person.id}", []
     if joining.circle is None:
-        return "/people", [_UNREACHED]
+        return ("/circles", []) if joining.kind == "circle" else ("/people", [_UNREACHED])
     is_here = partial(_has_front_page, face, joining.circle.name)
     await face.changes.until(is_here, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_GATHER_SECONDS)
-    return "/circle?" + urlencode({"name": joining.circle.name}), []
+    return _team_address(joining.circle.name), []
+
+
+def _team_address(name: str) -> str:
+    return "/circle?" + urlencode({"name": name})
 
 
 async def _has_front_page(face: Face, circle: str) -> bool:

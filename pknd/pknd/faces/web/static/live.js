@@ -144,13 +144,21 @@ onView((signal) => {
   document.addEventListener("visibilitychange", listen, { signal });
 });
 
-for (const code of navigator.clipboard ? document.querySelectorAll("[data-copy]") : []) {
-  const button = Object.assign(document.createElement("button"), { className: "primary after", textContent: "Copy" });
+function copyOnClick(button, source) {
+  button.hidden = false;
   button.addEventListener("click", () =>
-    navigator.clipboard.writeText(code.textContent).then(
+    navigator.clipboard.writeText(source.textContent).then(
       () => (button.textContent = "Copied"),
-      () => getSelection().selectAllChildren(code),
+      () => getSelection().selectAllChildren(source),
     ),
   );
+}
+
+for (const code of navigator.clipboard ? document.querySelectorAll("[data-copy]") : []) {
+  const button = Object.assign(document.createElement("button"), { className: "after", textContent: "Copy" });
+  copyOnClick(button, code);
   code.parentElement.after(button);
+}
+for (const button of navigator.clipboard ? document.querySelectorAll("[data-copies]") : []) {
+  copyOnClick(button, document.getElementById(button.dataset.copies));
 }

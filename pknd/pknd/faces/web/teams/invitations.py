@@ -1,18 +1,20 @@
-"""Views of invitations: make one, show it with a code for phones, and accept one."""
+"""Views of invitations: make one, show it as a message to send, and accept one."""
 
 from __future__ import annotations
 
 import asyncio
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
+from pkn_protocol.invitations.message import Message, write_message
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
+from pknd.faces.web.common.words import moment
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.teams.circles import ask_or_raise
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
@@ -26,6 +28,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.post("/invitations", _invite),
         web.get(r"/invitations/{number:\d{1,15}}", _show),
+        web.post(r"/invitations/{number:\d{1,15}}/file", _download),
         web.post(r"/invitations/{number:\d{1,15}}/remove", _remove),
         web.post("/connect", _connect),
         web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up),
@@ -43,13 +46,36 @@ async def _invite(request: web.Request) -> web.StreamResponse:
     return go_to(f"/invitations/{made.number}")
 
 
-async def _show(request: web.Request) -> web.StreamResponse:
-    face, number = request.app[FACE], int(request.match_info["number"])
-    known = (await face.services.invitations.invitations()).invitations
+async def _find(request: web.Request) -> tuple[Invitation, Message]:
+    services, number = request.app[FACE].services, int(request.match_info["number"])
+    known = (await services.invitations.invitations()).invitations
     found = next((one for one in known if one.number == number), None)
     if found is None:
         raise web.HTTPNotFound
-    return face.render(request, "invitation.html", invitation=found, code=qr_code(found.invitation))
+    inviter = (await services.identity.identity()).name
+    return found, write_message(found, inviter=inviter, until=moment(found.expires))
+
+
+async def _show(request: web.Request) -> web.StreamResponse:
+    found, message = await _find(request)
+    mail = {"subject": message.subject, "body": message.text.replace("\n", "\r\n")}
+    return request.app[FACE].render(
+        request,
+        "invitation.html",
+        invitation=found,
+        message=message,
+        mailto="mailto:?" + urlencode(mail, quote_via=quote),
+        code=qr_code(found.invitation),
+    )
+
+
+async def _download(request: web.Request) -> web.StreamResponse:
+    await request.app[FACE].form(request)
+    found, message = await _find(request)
+    if found.kind == "device":
+        raise web.HTTPNotFound
+    disposition = f"attachment; filename*=UTF-8''{quote(message.file_name)}"
+    return web.Response(body=message.text.encode(), headers={"Content-Disposition": disposition})
 
 
 async def _remove(request: web.Request) -> web.StreamResponse:
@@ -85,7 +111,7 @@ async def _give_up(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     joining = await face.services.joins.give_up(int(request.match_info["number"]))
-    return go_to("/circles" if joining.mailbox else "/people#invite")
+    return go_to("/circles" if joining.kind == "circle" else "/people#invite")
 
 
 def _is_invitation(text: str) -> bool:

@@ -1,0 +1,32 @@
+"""Reading and writing of invitation files."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from pkn_cli.failures import Failure, no_file
+from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, Message, decode_file
+from pkn_system import system
+
+
+def read_invitation_file(path: Path) -> str:
+    """Read the text in which the daemon looks for the invitation. Raises Failure."""
+    try:
+        if not path.is_file():
+            raise no_file(str(path))
+        with path.open("rb") as file:
+            return decode_file(file.read(MOST_FILE_BYTES))
+    except OSError as error:
+        raise Failure("system", f"{path} cannot be read: {error.strerror}", "save it again") from None
+
+
+def write_invitation_file(place: Path, message: Message) -> Path:
+    """Write a message into a folder, or under a name that gets the suffix. Raises OSError."""
+    if place.is_dir():
+        place /= message.file_name
+    elif place.suffix.lower() != SUFFIX:
+        place = place.with_name(place.name + SUFFIX)
+    with os.fdopen(system.open_descriptor(place, os.O_WRONLY | os.O_CREAT | os.O_TRUNC), "wb") as file:
+        file.write(message.text.encode())
+    return place

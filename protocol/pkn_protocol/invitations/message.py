@@ -1,0 +1,69 @@
+"""An invitation as a message for a person. An invitation file has the same text (SPEC, Invitations)."""
+
+from __future__ import annotations
+
+import codecs
+import re
+
+from pkn_protocol.control.invitations import Invitation
+from pkn_protocol.values import value_class
+
+SUFFIX = ".pkninvite"
+MOST_FILE_BYTES = 64 * 1024
+"""The part of a file that is read: a long mail."""
+TEAM, INVITER = "Team", "Invited by"
+
+_STEPS = """\
+1. Install pkn, if you do not have it yet.
+   Windows: ask me for pkn's setup file, and double-click it.
+   Mac or Linux: ask me for pkn's folder. Its README has the one
+   command that installs it.
+2. If you got this as a file, double-click the file. Otherwise open
+   pkn, choose "Join a team" (later under Teams), and paste this
+   whole message.
+3. Press Join."""
+_WITH_MAILBOX = """\
+pkn asks for the team's shared folder. I will tell you where it is.
+You get in when an admin's computer is next on."""
+
+
+@value_class
+class Message:
+    subject: str
+    text: str
+    file_name: str
+
+
+def write_message(invitation: Invitation, *, inviter: str, until: str) -> Message:
+    """Word an invitation of a person or into a team. It is short enough for a `mailto:` address."""
+    if team := invitation.circle:
+        role = "read and comment on" if invitation.reader else "read and write"
+        purpose = f"Please join our team in pkn, to {role} its pages."
+        warning = "Anybody who has it can join, so do not pass it on."
+    else:
+        purpose = "Let us be friends in pkn. We then read each other's notes for friends."
+        warning = "It works once, so do not pass it on."
+    fields = {TEAM: team, INVITER: inviter, "Valid until": until}
+    paragraphs = (
+        purpose,
+        "\n".join(f"{label}: {value}" for label, value in fields.items() if value),
+        _STEPS,
+        _WITH_MAILBOX if invitation.mailbox else "My computer has to be on, best in the same network.",
+        f"This is your invitation.\n{warning}",
+        invitation.invitation,
+    )
+    title = f"Join {team or inviter or 'me'}"
+    name = " ".join(re.sub(r'[\x00-\x1f<>:"/\\|?*]', " ", title).split())
+    return Message(f"{title} in pkn", "\n\n".join(paragraphs) + "\n", name + SUFFIX)
+
+
+def read_claim(text: str, label: str) -> str:
+    """Read a field of a message, or nothing. It is for display only, since anybody can write it."""
+    found = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,64}})\r?$", text, re.MULTILINE)
+    return found[1].strip() if found else ""
+
+
+def decode_file(data: bytes) -> str:
+    """Decode an invitation file. The invitation is ASCII, so it survives a wrong encoding."""
+    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if is_wide else "utf-8-sig", "replace").replace("\0", "")
