@@ -20,7 +20,7 @@ def gate(secret: bytes = b"s" * SECRET_BYTES, clock: Clock | None = None) -> Gat
 
 
 def entered(page: Gate) -> str:
-    cookie = page.enter(page.invite())
+    cookie, _ = page.enter(page.invite()) or (None, "")
     assert cookie is not None
     return cookie
 
@@ -28,7 +28,7 @@ def entered(page: Gate) -> str:
 def test_an_invitation_opens_once() -> None:
     page = gate()
     token = page.invite()
-    cookie = page.enter(token)
+    cookie, _ = page.enter(token) or (None, "")
     assert cookie is not None
     assert page.knows(cookie)
     assert page.enter(token) is None
