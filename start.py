@@ -1,69 +1,246 @@
 # /// script
 # requires-python = ">=3.11,<3.15"
+#
+# [tool.uv]
+# # Many offices inspect TLS with an authority that only the system knows.
+# system-certs = true
 # ///
-"""Install or update pkn from this folder, start it, and open its page: `uv run start.py`.
+"""Install or update pkn from this folder, with its icon, and open it in the browser: `uv run start.py`.
 
-`--assistants` adds what `pkn mcp` needs, and updates keep it. Further words go to `pkn up`.
-This is a script because the shells share no way to join two commands, and do not find
-`pkn` before a new terminal is opened.
+Further words go to `pkn up`.
 """
 
 from __future__ import annotations
 
+import argparse
+import json
 import os
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
+import zipfile
+from contextlib import suppress
 from pathlib import Path
 
+SOURCE = Path(__file__).resolve().parent
+IS_WINDOWS = os.name == "nt"  # noqa: TID251 - pkn is not installed yet
 PYTHONS = ">=3.11,<3.15"
 """These have all wheels on every system. uv downloads one if the machine has none."""
-INSTALL = ("--reinstall-package=pknd", "--no-build", "--no-binary-package=pknd", "--compile-bytecode")
-ASSISTANTS = "--assistants"
+# Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
+WITH_PYTHON = ("--python", PYTHONS, *(["--managed-python"] if IS_WINDOWS else []))
+TESTED = "requirements/dev.txt"
+"""Relative, since uv splits the value of --constraints at spaces."""
+BUILT = "pknd/faces/web/static/built"
+SETUP_KEY = r"Software\Microsoft\Windows\CurrentVersion\Uninstall\pkn"
 OLDEST_UV_ON_WINDOWS = (0, 12, 4)
 """With an older one, each login opens a console."""
 
 
-def main(words: list[str]) -> int:
-    uv = os.environ.get("UV")
-    if uv is None:
-        sys.exit("this needs uv (https://docs.astral.sh/uv/); run it with: uv run start.py")
+class Failed(Exception):
+    """A step failed. The text says what the user has now."""
+
+
+class Installation:
+    """pkn's environment in a folder of uv's tools."""
+
+    def __init__(self, tools: Path, commands: Path) -> None:
+        self.folder = tools / "pknd"
+        self.commands = commands
+        self.receipt = self.folder / "uv-receipt.toml"
+        # Smart App Control blocks the pkn.exe that uv generates.
+        self._python = self.folder / ("Scripts/python.exe" if IS_WINDOWS else "bin/python")
+
+    def install(self, requirement: str, *options: str) -> bool:
+        places = {"UV_TOOL_DIR": str(self.folder.parent), "UV_TOOL_BIN_DIR": str(self.commands)}
+        # Or uv would tell the user to change PATH.
+        places["PATH"] = os.pathsep.join((*os.get_exec_path(), str(self.commands)))
+        tested = (*WITH_PYTHON, "--no-build", "--constraints", TESTED)
+        return _uv("tool", "install", *tested, *options, requirement, **places)
+
+    def has(self, file: str) -> bool:
+        packages = "Lib/site-packages" if IS_WINDOWS else "lib/*/site-packages"
+        return any(self.folder.glob(f"{packages}/{file}"))
+
+    def run(self, module: str, *words: str) -> bool:
+        try:
+            return subprocess.run([self._python, "-P", "-m", module, *words]).returncode == 0
+        except OSError as error:
+            print(f"{self._python}: {error.strerror}", file=sys.stderr)
+            return False
+
+    def running_options(self) -> list[str] | None:
+        """Return what `pkn up` needs to listen as the running daemon does; None if none runs."""
+        try:
+            status = _output(self._python, "-P", "-m", "pkn_cli", "status", "--json")
+            given = json.loads(Path(json.loads(status)["home"], "last-start.json").read_text("utf-8"))
+        except (OSError, ValueError, subprocess.CalledProcessError):
+            return None
+        listen = ["--listen", given["listen"]] if "listen" in given else []
+        return [*listen, "--no-mdns"] if given.get("mdns") == "false" else listen
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="uv run start.py", description=__doc__, allow_abbrev=False)
+    parser.add_argument("--assistants", action="store_true", help="add what `pkn mcp` needs; updates keep it")
+    parser.add_argument("--without-editor", action="store_true", help="update even if the editor gets lost")
+    parser.add_argument("--uninstall", action="store_true", help="remove pkn and its icon; your data stays")
+    given, words = parser.parse_known_args()
+    _prepare()
+    pkn = Installation(Path(_ask_uv("tool", "dir")), Path(_ask_uv("tool", "dir", "--bin")))
+    previous = pkn.folder.with_name("pknd-previous")
+    if previous.exists() and not pkn.receipt.exists():  # An update was killed.
+        _move(previous, pkn.folder)
+    if given.uninstall:
+        _uninstall(pkn)
+        return
+    has_assistants = pkn.receipt.exists() and '["assistants"]' in pkn.receipt.read_text("utf-8")
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
+        work = Path(name)
+        wheel, no_editor = _build(work)
+        if no_editor and pkn.has(f"{BUILT}/editor.js") and not given.without_editor:
+            raise Failed(f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor.")
+        requirement = f"pknd{'[assistants]' if given.assistants or has_assistants else ''} @ {wheel.as_uri()}"
+        # A trial fills uv's cache, and meets most faults while the old daemon still runs.
+        print("Fetching the libraries. The first time, this takes some minutes.", flush=True)
+        trial = Installation(work / "tools", work / "commands")
+        options = pkn.running_options()
+        if not (trial.install(requirement) and trial.run("pkn_cli.desktop", "--stop")):
+            raise Failed("pkn was not installed, and nothing has changed. The lines above say why.")
+        print("Installing pkn.", flush=True)
+        try:
+            is_up = _replace(pkn, previous, requirement, words, options)
+        except OSError as error:
+            raise Failed(f"{error}\nClose the programs that use pkn, and try again.") from None
+    has_icon = _add_icon_and_command(pkn)
+    if no_editor:
+        print(f"\n{no_editor}", file=sys.stderr)
+    if not is_up:
+        raise Failed("pkn is installed, but did not start. The lines above say why.")
+    if not has_icon:
+        raise Failed("pkn runs, but may lack its icon. The lines above say why. `pkn up --web` opens it too.")
+
+
+def _prepare() -> None:
+    if "UV" not in os.environ:
+        raise Failed("This needs uv (https://docs.astral.sh/uv/). Run it with: uv run start.py")
+    if sys.platform == "win32":  # noqa: TID251
+        import winreg
+
+        with suppress(FileNotFoundError), winreg.OpenKey(winreg.HKEY_CURRENT_USER, SETUP_KEY):
+            raise Failed(
+                "pkn's setup has installed it here, and a newer setup updates it. To remove it, or to use "
+                "start.py instead, uninstall pkn in Windows' Settings under Apps. Your data stays."
+            )
+        if tuple(map(int, re.findall(r"\d+", _ask_uv("--version"))[:3])) < OLDEST_UV_ON_WINDOWS:
+            raise Failed("pkn needs uv 0.12.4 or newer on Windows. First run: uv self update")
     # The environment of this script lies in uv's cache, so nothing lasting may depend on it.
     os.environ.pop("VIRTUAL_ENV", None)
     paths = [one for one in os.get_exec_path() if Path(one) != Path(sys.executable).parent]
     os.environ["PATH"] = os.pathsep.join(paths)
+    os.environ.setdefault("UV_SYSTEM_CERTS", "true")
 
-    # Without --upgrade, the libraries that read strangers' files would never get their fixes.
-    options = ["--python", PYTHONS, "--upgrade", *INSTALL]
-    if os.name == "nt":  # noqa: TID251 - pkn is not installed yet
-        if tuple(map(int, re.findall(r"\d+", _asked(uv, "--version"))[:3])) < OLDEST_UV_ON_WINDOWS:
-            sys.exit("pkn needs uv 0.12.4 or newer on Windows; first run: uv self update")
-        # Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
-        options.append("--managed-python")
-    source = str(Path(__file__).resolve().parent)
-    receipt = Path(_asked(uv, "tool", "dir"), "pknd", "uv-receipt.toml")
-    if ASSISTANTS in words or (receipt.is_file() and '["assistants"]' in receipt.read_text("utf-8")):
-        source += "[assistants]"
-    folder = Path(_asked(uv, "tool", "dir", "--bin"))
-    pkn = str(folder / "pkn")
+
+def _build(folder: Path) -> tuple[Path, str]:
+    """Return the wheel, and what to tell the user if it lacks the visual editor."""
+    print("Building pkn. This takes a minute.", flush=True)
+    if not _uv("build", "--wheel", *WITH_PYTHON, "--build-constraints", TESTED, "--out-dir", str(folder)):
+        raise Failed("pkn was not built, and nothing has changed. The lines above say why.")
+    [wheel] = folder.glob("*.whl")
+    with zipfile.ZipFile(wheel) as files:
+        if f"{BUILT}/editor.js" in files.namelist():
+            return wheel, ""
+        why = files.read(f"{BUILT}/missing.txt").decode()
+    return wheel, (
+        f"The visual editor is missing from this build, because {why}.\n"
+        "Without it you edit pages as plain text, and cannot write together.\n"
+        "Run this again when npm's registry can be reached. Behind a proxy, set HTTPS_PROXY first."
+    )
+
+
+def _replace(
+    pkn: Installation, previous: Path, requirement: str, words: list[str], old_options: list[str] | None
+) -> bool:
+    """Install and start the new pkn, and return whether it runs. After a failure, bring the old one back."""
+    is_update = pkn.folder.exists()
     try:
-        # A running daemon would mix old and new code, and Windows cannot replace its files.
-        subprocess.run([pkn, "down"], capture_output=True)
-    except OSError:
-        print("Installing pkn. This takes a minute.", flush=True)
-    # Or uv would tell the user to change PATH, which is done below.
-    env = {**os.environ, "PATH": os.pathsep.join((*paths, str(folder)))}
-    if subprocess.run([uv, "tool", "install", *options, source], env=env).returncode:
-        sys.exit("pkn was not installed; the lines above say why. `pkn up` starts an earlier installation")
-    if folder.resolve() not in (Path(one).resolve() for one in paths):
-        is_added = subprocess.run([uv, "tool", "update-shell"], capture_output=True).returncode == 0
-        print("New terminals know the command pkn." if is_added else f"The command is {pkn}", flush=True)
-    return subprocess.run([pkn, "up", "--web", *(word for word in words if word != ASSISTANTS)]).returncode
+        if is_update:
+            _move(pkn.folder, previous)
+        # --force: the old installation's commands are still there.
+        if not pkn.install(requirement, "--compile-bytecode", *(["--force"] if is_update else [])):
+            raise Failed("pkn was not installed, and nothing has changed. The lines above say why.")
+    except BaseException:
+        if previous.exists() and not pkn.receipt.exists():
+            _move(previous, pkn.folder)
+        if old_options is not None:
+            pkn.run("pkn_cli", "up", *old_options)
+        raise
+    is_up = pkn.run("pkn_cli", "up", "--web", *words)
+    if is_update and not is_up and pkn.run("pkn_cli.desktop", "--stop"):
+        print("The new pkn did not start. Trying the earlier one.", flush=True)
+        _swap(pkn.folder, previous)
+        if pkn.run("pkn_cli", "up", *(words if old_options is None else old_options)):
+            shutil.rmtree(previous, ignore_errors=True)
+            raise Failed("pkn was not updated, and your earlier pkn runs again. The lines above say why.")
+        # The new one may have upgraded the home, which then needs it.
+        _swap(pkn.folder, previous)
+    shutil.rmtree(previous, ignore_errors=True)
+    return is_up
 
 
-def _asked(uv: str, *words: str) -> str:
-    return subprocess.check_output([uv, "--color=never", *words], encoding="utf-8").strip()
+def _add_icon_and_command(pkn: Installation) -> bool:
+    if pkn.commands.resolve() not in (Path(one).resolve() for one in os.get_exec_path()):
+        try:
+            _ask_uv("tool", "update-shell")
+            print("New terminals know the command pkn.", flush=True)
+        except subprocess.CalledProcessError:
+            print(f"The command is {pkn.commands / 'pkn'}", flush=True)
+    if has_icon := pkn.run("pkn_cli.desktop", "--install"):
+        print("From now on, the pkn icon among your applications opens it.", flush=True)
+    return has_icon
+
+
+def _uninstall(pkn: Installation) -> None:
+    if not pkn.folder.exists():
+        raise Failed("uv has not installed pkn for this user.")
+    if pkn.has("pkn_cli/desktop"):
+        is_ready = pkn.run("pkn_cli.desktop", "--remove")
+    else:
+        is_ready = pkn.run("pkn_cli", "down") and pkn.run("pkn_cli", "service", "remove")
+    if not (is_ready and _uv("tool", "uninstall", "pknd")):
+        raise Failed("pkn was not removed. The lines above say why.")
+    print("pkn is removed. Your data stays; docs/installing.md says where.")
+
+
+def _move(folder: Path, target: Path) -> None:
+    shutil.rmtree(target, ignore_errors=True)
+    folder.rename(target)
+
+
+def _swap(one: Path, other: Path) -> None:
+    aside = one.with_name("pknd-aside")
+    for folder, target in ((one, aside), (other, one), (aside, other)):
+        _move(folder, target)
+
+
+def _uv(*words: str, **variables: str) -> bool:
+    command = [os.environ["UV"], "--quiet", *words]
+    return subprocess.run(command, cwd=SOURCE, env=os.environ | variables).returncode == 0
+
+
+def _ask_uv(*words: str) -> str:
+    return _output(os.environ["UV"], "--color=never", *words)
+
+
+def _output(*command: str | Path) -> str:
+    return subprocess.check_output(command, stderr=subprocess.DEVNULL, encoding="utf-8").strip()
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    try:
+        main()
+    except Failed as failure:
+        sys.exit(str(failure))
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -6,8 +6,8 @@ import os
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import IO, Protocol
 
@@ -16,6 +16,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
+from pkn_client.process import daemon_process
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
 
@@ -58,29 +59,20 @@ def start_daemon(
     Raises:
         Failure: it ended (with its own message), or did not answer in time.
     """
-    service = None if options or words else installed(app.home)
     progress = ""
-    with (
-        StatusLine(doing, enabled=not app.json) as line,
-        _by_service(app.home, service) if service else _directly(app.home, options, words) as run,
-    ):
+    with StatusLine(doing, enabled=not app.json) as line, _launched(app.home, options, words) as run:
         deadline = time.monotonic() + START_SECONDS  # noqa: TID251
         while time.monotonic() < deadline:  # noqa: TID251
             ended = run.poll()
-            try:
-                status = app.client.json(STATUS)
-            except Failure as failure:
-                if failure.code not in _NOT_YET:
-                    raise
-                if ended is not None and ended != HOME_IN_USE:
-                    raise _failed(run.errors, ended, str(app.home / "pknd.log")) from None
-                if (latest := _read_upgrade(app.home)) != progress:
-                    progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
-                    line.update(f"upgrading your home: {progress}" if progress else doing)
-                time.sleep(_PAUSE_SECONDS)
-                continue
-            # The loser of two starts may still be loading when the winner answers.
-            return status, ended is None and run.pid in (None, status["pid"])
+            if (status := _status(app)) is not None:
+                # The loser of two starts may still be loading when the winner answers.
+                return status, ended is None and run.pid in (None, status["pid"])
+            if ended is not None and ended != HOME_IN_USE:
+                raise _failed(run.errors, ended, str(app.home / "pknd.log"))
+            if (latest := _read_upgrade(app.home)) != progress:
+                progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
+                line.update(f"upgrading your home: {progress}" if progress else doing)
+            time.sleep(_PAUSE_SECONDS)
         if ended == HOME_IN_USE:
             raise _failed(run.errors, ended, str(app.home / "pknd.log"))
     raise Failure(
@@ -88,6 +80,70 @@ def start_daemon(
         f"pknd is still starting after {START_SECONDS:.0f} s",
         f"wait, then check with: {typed('status')}; {app.home / 'pknd.log'} says more",
     )
+
+
+def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], None]) -> None:
+    """Start pknd unless it answers, and wait for as long as it lives.
+
+    Raises:
+        Failure: it ended, or the service manager started none.
+    """
+    if _status(app) is not None:
+        return
+    log = str(app.home / "pknd.log")
+    # The daemon that holds the home at first may be stopping, or about to fail.
+    for is_last in (False, True):
+        with _launched(app.home, options) as run:
+            deadline = time.monotonic() + START_SECONDS  # noqa: TID251
+            while (ended := run.poll()) is None:
+                if _await_daemon(app, on_upgrade):
+                    return
+                if run.pid is None and run.poll() is None and time.monotonic() > deadline:  # noqa: TID251
+                    raise Failure("start-failed", "the system did not start pknd", f"see {log}")
+                time.sleep(_PAUSE_SECONDS)
+            if _await_daemon(app, on_upgrade):
+                return
+            if is_last or ended != HOME_IN_USE:
+                raise _failed(run.errors, ended, log)
+
+
+def _await_daemon(app: App, on_upgrade: Callable[[str], None]) -> bool:
+    """Wait while a daemon holds the home without answering. Return whether one answers."""
+    while _status(app) is None:
+        if daemon_process(app.home) in (None, os.getpid()):
+            return False
+        on_upgrade(_read_upgrade(app.home))
+        time.sleep(_PAUSE_SECONDS)
+    return True
+
+
+def is_new(home: Path) -> bool:
+    """Tell whether the home has no identity yet, and no settings with a name."""
+    made = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
+    if any((home / name).exists() for name in made):
+        # If one of the keys is lost, the daemon says so.
+        return False
+    import tomllib
+
+    try:
+        return not tomllib.loads((home / "config.toml").read_text("utf-8")).get("name")
+    except (OSError, ValueError):
+        # The daemon says what is wrong with the file.
+        return True
+
+
+def _status(app: App) -> JsonObject | None:
+    try:
+        return app.client.json(STATUS)
+    except Failure as failure:
+        if failure.code not in _NOT_YET:
+            raise
+        return None
+
+
+def _launched(home: Path, options: Sequence[str], words: str = "") -> AbstractContextManager[_Run]:
+    service = None if options or words else installed(home)
+    return _by_service(home, service) if service else _directly(home, options, words)
 
 
 def _read_upgrade(home: Path) -> str:

@@ -242,6 +242,15 @@ class Manager(Protocol):
     def start(self) -> None: ...
 
 
+class Icon(Protocol):
+    """The user's entry in the system's menu, which also opens invitation files."""
+
+    def install(self, command: Sequence[str]) -> None:
+        """Let a click run a command of this Python. A file's path is added to it."""
+
+    def remove(self) -> None: ...
+
+
 class Desktop(ABC):
     service_manager: Literal["systemd", "launchd"] | None = None
     usual_data_folder: str | None = None
@@ -254,6 +263,12 @@ class Desktop(ABC):
     def login_item(self, name: str) -> Manager:
         """Return what starts a program at login. Only a system without a `service_manager` has it."""
         raise NotImplementedError
+
+    @abstractmethod
+    def icon(self) -> Icon: ...
+
+    def prepare_icon_process(self) -> None:
+        """Let a process that a click started print, and start the same Python as a terminal would."""
 
     def is_terminal(self, stream: TextIO) -> bool:
         return stream.isatty()

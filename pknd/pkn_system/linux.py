@@ -11,6 +11,7 @@ from pathlib import Path
 
 assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
 
+from pkn_system.interface import Icon
 from pkn_system.posix import Posix
 
 _THREAD_NICENESS = 5
@@ -27,6 +28,11 @@ class Linux(Posix):
     service_manager = "systemd"
     usual_data_folder = "~/.local/share/pkn"
     _opener = "xdg-open"
+
+    def icon(self) -> Icon:
+        from pkn_system.icons.desktop_entry import DesktopEntry
+
+        return DesktopEntry()
 
     def drop_cached(self, descriptor: int) -> None:
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)

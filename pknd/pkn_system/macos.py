@@ -12,7 +12,7 @@ from pathlib import Path
 
 assert sys.platform == "darwin"
 
-from pkn_system.interface import Mark
+from pkn_system.interface import Icon, Mark
 from pkn_system.posix import Posix
 
 _PATH_BYTES = 1024
@@ -33,6 +33,11 @@ class MacOS(Posix):
         "If your colleagues are gone after a restart, turn this off again."
     )
     _opener = "open"
+
+    def icon(self) -> Icon:
+        from pkn_system.icons.applet import Applet
+
+        return Applet()
 
     def sync_file(self, descriptor: int) -> None:
         try:

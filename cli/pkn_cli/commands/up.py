@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 
 import click
 
@@ -15,7 +14,7 @@ from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
-from pkn_cli.starting import start_daemon
+from pkn_cli.starting import is_new, start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import INVITATIONS
 from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
@@ -72,7 +71,7 @@ def up(
             "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
     options = _options(name, listen, no_mdns)
-    if name is None and invitation is None and not (recover or new_key) and _is_new(app.home) and web:
+    if name is None and invitation is None and not (recover or new_key) and is_new(app.home) and web:
         options.append("--web")
     _start(app, options, recover=recover, new_key=new_key, invitation=invitation)
     if web and not app.json:
@@ -114,7 +113,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
     if invitation is not None:
         _join(app, options, sys.stdin.read() if invitation == "-" else invitation)
         return
-    if not {"--name", "--web"} & set(options) and _is_new(app.home):
+    if not {"--name", "--web"} & set(options) and is_new(app.home):
         options += ["--name", _asked_name(app)]
     status, ours = start_daemon(app, options)
     _show(app, status, started=ours)
@@ -175,21 +174,6 @@ def _options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:
     if no_mdns:
         options += ["--no-mdns"]
     return options
-
-
-def _is_new(home: Path) -> bool:
-    """Tell whether the home has no identity yet, and no settings with a name."""
-    made = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
-    if any((home / name).exists() for name in made):
-        # If one of the keys is lost, the daemon says so.
-        return False
-    import tomllib
-
-    try:
-        return not tomllib.loads((home / "config.toml").read_text("utf-8")).get("name")
-    except (OSError, ValueError):
-        # The daemon says what is wrong with the file.
-        return True
 
 
 def _asked_name(app: App) -> str:

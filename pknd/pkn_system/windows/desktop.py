@@ -19,7 +19,7 @@ import msvcrt
 import pywintypes
 import win32console
 
-from pkn_system.interface import Desktop, Manager
+from pkn_system.interface import Desktop, Icon, Manager
 from pkn_system.windows.errors import os_errors
 
 _ESCAPE_SEQUENCES = 0x4
@@ -34,6 +34,18 @@ class WindowsDesktop(Desktop):
         from pkn_system.windows.startup import Startup
 
         return Startup(name)
+
+    def icon(self) -> Icon:
+        from pkn_system.windows.start_menu import StartMenu
+
+        return StartMenu()
+
+    def prepare_icon_process(self) -> None:
+        # Under pythonw.exe the daemon would need another firewall rule, and its helpers would open windows.
+        for name in ("executable", "_base_executable"):
+            setattr(sys, name, str(Path(getattr(sys, name)).with_name("python.exe")))
+        sys.stdout, sys.stderr = sys.stdout or io.StringIO(), sys.stderr or io.StringIO()
+        self.prepare_streams()
 
     def is_terminal(self, stream: TextIO) -> bool:
         # NUL calls itself a terminal too.

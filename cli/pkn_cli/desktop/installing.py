@@ -1,0 +1,45 @@
+"""The steps that start.py and the setup for Windows share."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+
+from pkn_cli.context import App
+from pkn_cli.failures import Failure, Starting
+from pkn_cli.service.manager import daemon_command, errors_file, installed
+from pkn_cli.starting import stop_daemon
+from pkn_system import system
+
+_PAUSE_SECONDS = 0.1
+
+
+def install(app: App) -> None:
+    """Let the icon, invitation files and an existing start at login run this installation."""
+    # A click has none of the terminal's variables.
+    home = ["--home", str(app.home)] if app.home_option or os.environ.get("PKN_HOME") else []
+    # -P: the working folder is that of the invitation, often Downloads.
+    system.icon().install([sys.executable, "-P", "-m", "pkn_cli.desktop", *home])
+    if service := installed(app.home):
+        service.install(daemon_command(app.home), errors_file(app.home))
+
+
+def stop(app: App) -> None:
+    """Stop the daemon, also one that is still starting."""
+    while True:
+        try:
+            stop_daemon(app)
+            return
+        except Failure as failure:
+            if not isinstance(failure, Starting) and failure.code not in ("busy", "cut-off"):
+                raise
+        time.sleep(_PAUSE_SECONDS)
+
+
+def remove(app: App) -> None:
+    """Stop the daemon, and remove the icon and the start at login. The home stays."""
+    stop(app)
+    system.icon().remove()
+    if service := installed(app.home):
+        service.remove()

@@ -1,0 +1,97 @@
+"""A click on the icon or on an invitation."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from pkn_cli.context import App
+from pkn_cli.desktop.tab import Tab, View
+from pkn_cli.failures import Failure
+from pkn_cli.service.manager import service_name
+from pkn_cli.starting import START_SECONDS, ensure_daemon, is_new
+from pkn_protocol.control.status import OPEN_BROWSER
+from pkn_system import system
+
+_DOUBLE_CLICK_SECONDS = 5.0
+"""A later click opens another tab: the user may have closed the first."""
+_STARTING = View("pkn is starting…", "This page goes on by itself.")
+_SLOW = View("pkn is starting…", "This takes longer than usual. If it never ends, restart your computer.")
+_UPGRADING = "pkn is updating your pages for its new version. This happens once, and can take some minutes."
+_AFTER_FAILURE = (
+    "Click the pkn icon to try again. If that fails after a restart of your computer too, "
+    "show this page to whoever gave you pkn."
+)
+
+
+def open_pkn(app: App, file: Path | None) -> None:
+    """Open a tab that ends in pkn, or says why it cannot.
+
+    Raises:
+        Failure: no browser came, so the user has seen nothing.
+    """
+    with _first_click(app.home) as is_first:
+        if is_first or file:
+            with Tab(_STARTING) as tab:
+                tab.end_with(_outcome(app, file, tab))
+
+
+def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
+    try:
+        invitation = None if file is None else _invitation_in(file)
+    except (Failure, OSError) as error:
+        advice = "Save the file from the mail again, or ask your colleague for a new invitation."
+        return View("This invitation does not open.", in_sentences(error), advice)
+    slow_from = time.monotonic() + START_SECONDS  # noqa: TID251
+
+    def show(upgrade: str) -> None:
+        if upgrade:
+            tab.show(View(_STARTING.heading, _UPGRADING, detail=upgrade))
+        elif time.monotonic() > slow_from:  # noqa: TID251
+            tab.show(_SLOW)
+
+    try:
+        ensure_daemon(app, ["--web"] if is_new(app.home) else [], show)
+        address = app.client.call(OPEN_BROWSER).url or ""
+    except Exception as error:  # A traceback would reach nobody.
+        reason = in_sentences(error)
+        return View("pkn did not start.", reason, _AFTER_FAILURE, f"Your data and pknd.log are in {app.home}")
+    return address if invitation is None else JOIN
+
+
+def in_sentences(error: Exception) -> str:
+    if isinstance(error, Failure):
+        parts = filter(None, (error.message.removeprefix("pknd did not start: "), error.hint))
+        return " ".join(f"{_capitalised(part).removesuffix('.')}." for part in parts)
+    if isinstance(error, OSError) and error.filename:
+        return f"{error.filename}: {error.strerror}."
+    return f"{type(error).__name__}: {error}"
+
+
+def _capitalised(text: str) -> str:
+    is_name = text.startswith("pkn") or not text.partition(" ")[0].isalpha()
+    return text if is_name else text[0].upper() + text[1:]
+
+
+@contextmanager
+def _first_click(home: Path) -> Iterator[bool]:
+    """Yield False while a click of a moment ago is opening its tab."""
+    with ExitStack() as stack:
+        try:
+            # Not in the home, which only the daemon may make.
+            file = Path(tempfile.gettempdir(), f"{service_name(home)}-{system.user_id()}.click")
+            descriptor = system.open_descriptor(file, os.O_RDWR | os.O_CREAT, follow_link=False)
+            stack.callback(os.close, descriptor)
+            if system.is_own(file):
+                system.lock_file(descriptor)
+                stack.callback(system.delete, file)
+            is_first = True
+        except BlockingIOError:
+            is_first = time.time() - os.fstat(descriptor).st_mtime > _DOUBLE_CLICK_SECONDS  # noqa: TID251
+        except OSError:
+            is_first = True  # Two tabs are better than none.
+        yield is_first

@@ -1,0 +1,99 @@
+"""The icon on macOS: pkn.app in the user's Applications.
+
+Finder hands over a double-clicked file as an Apple event, which a shell script would never see. So this is
+an AppleScript applet. The programs that make it are part of macOS.
+"""
+
+from __future__ import annotations
+
+import plistlib
+import shlex
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX
+from pkn_system.icons.picture import draw
+
+_REGISTER = (
+    "/System/Library/Frameworks/CoreServices.framework/Frameworks/LaunchServices.framework/Support/lsregister"
+)
+_TYPE = "org.pkn.invitation"
+# If the command fails, the applet shows its standard error in a dialog.
+_SCRIPT = """\
+on run
+    do shell script "{command}"
+end run
+
+on open theFiles
+    repeat with theFile in theFiles
+        do shell script "{command} " & quoted form of POSIX path of theFile
+    end repeat
+end open
+"""
+_PROPERTIES = {
+    "CFBundleIdentifier": "org.pkn.app",
+    "CFBundleName": "pkn",
+    "CFBundleIconFile": "pkn.icns",
+    "NSLocalNetworkUsageDescription": "pkn exchanges pages with your colleagues' computers.",
+    "CFBundleDocumentTypes": [
+        {
+            "CFBundleTypeName": INVITATION_KIND,
+            "CFBundleTypeRole": "Viewer",
+            "CFBundleTypeIconFile": "pkn.icns",
+            "LSHandlerRank": "Owner",
+            "LSItemContentTypes": [_TYPE],
+        }
+    ],
+    "UTExportedTypeDeclarations": [
+        {
+            "UTTypeIdentifier": _TYPE,
+            "UTTypeDescription": INVITATION_KIND,
+            "UTTypeConformsTo": ["public.data", "public.content"],
+            "UTTypeTagSpecification": {
+                "public.filename-extension": [INVITATION_SUFFIX.removeprefix(".")],
+                "public.mime-type": [INVITATION_MEDIA_TYPE],
+            },
+        }
+    ],
+}
+
+
+class Applet:
+    def __init__(self) -> None:
+        self._app = Path.home() / "Applications" / "pkn.app"
+
+    def install(self, command: Sequence[str]) -> None:
+        self._app.parent.mkdir(exist_ok=True)
+        script = _SCRIPT.format(command=shlex.join(command).replace("\\", "\\\\").replace('"', '\\"'))
+        with tempfile.TemporaryDirectory(dir=self._app.parent, prefix=".pkn-") as folder:
+            made = Path(folder, self._app.name)
+            _run("osacompile", "-o", made, *(word for line in script.splitlines() for word in ("-e", line)))
+            draw(made / "Contents" / "Resources" / "pkn.icns")
+            file = made / "Contents" / "Info.plist"
+            properties = plistlib.loads(file.read_bytes()) | _PROPERTIES
+            # It names the applet's stock picture, which would win.
+            properties.pop("CFBundleIconName", None)
+            file.write_bytes(plistlib.dumps(properties))
+            # The changes broke the signature. codesign refuses files with Finder's attributes.
+            _run("xattr", "-cr", made)
+            _run("codesign", "--force", "--sign", "-", made)
+            self.remove()
+            made.rename(self._app)
+        with suppress(OSError):  # Finder also registers it, only later.
+            _run(_REGISTER, "-f", self._app)
+
+    def remove(self) -> None:
+        if self._app.exists():
+            with suppress(OSError):
+                _run(_REGISTER, "-u", self._app)
+            shutil.rmtree(self._app)
+
+
+def _run(*command: str | Path) -> None:
+    done = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", check=False)
+    if done.returncode:
+        raise OSError(0, done.stderr.strip() or f"status {done.returncode}", command[0])

@@ -1,0 +1,43 @@
+"""Shortcuts that run this Python without a window."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+assert sys.platform == "win32"
+
+import pythoncom
+from win32com.shell import shell
+
+from pkn_system.icons import SUMMARY
+
+PYTHONW = str(Path(sys.executable).with_name("pythonw.exe"))
+PICTURE = Path(sys.prefix, "pkn.ico")
+_EVEN_IF_MISSING = 0x4000
+"""CSIDL_FLAG_DONT_VERIFY."""
+
+
+def shortcut_in(folder: int, name: str) -> Path:
+    """Return the path of a shortcut in the folder with a CSIDL."""
+    return Path(shell.SHGetFolderPath(0, folder | _EVEN_IF_MISSING, 0, 0), f"{name}.lnk")
+
+
+def write_shortcut(file: Path, arguments: Sequence[str]) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    link: Any = pythoncom.CoCreateInstance(
+        shell.CLSID_ShellLink, None, pythoncom.CLSCTX_INPROC_SERVER, shell.IID_IShellLink
+    )
+    link.SetPath(PYTHONW)
+    link.SetArguments(subprocess.list2cmdline(arguments))
+    link.SetWorkingDirectory(file.anchor)
+    link.SetDescription(SUMMARY)
+    if PICTURE.exists():
+        link.SetIconLocation(str(PICTURE), 0)
+    try:
+        link.QueryInterface(pythoncom.IID_IPersistFile).Save(str(file), True)
+    except pythoncom.com_error as error:
+        raise OSError(0, error.args[1], str(file)) from None

@@ -1,0 +1,64 @@
+"""The icon on Windows: a shortcut in the start menu, and a file type in the user's part of the registry."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+
+assert sys.platform == "win32"
+
+import ctypes
+import winreg
+
+from win32com.shell import shellcon
+
+from pkn_system.icons import INVITATION_KIND, INVITATION_SUFFIX
+from pkn_system.icons.picture import draw
+from pkn_system.windows.shortcuts import PICTURE, PYTHONW, shortcut_in, write_shortcut
+
+_PROGRAM_ID = "pkn.Invitation"
+_SUFFIX_KEY = rf"Software\Classes\{INVITATION_SUFFIX}"
+_TYPE_KEY = rf"Software\Classes\{_PROGRAM_ID}"
+
+
+class StartMenu:
+    def __init__(self) -> None:
+        self._shortcut = shortcut_in(shellcon.CSIDL_PROGRAMS, "pkn")
+
+    def install(self, command: Sequence[str]) -> None:
+        draw(PICTURE)
+        write_shortcut(self._shortcut, command[1:])
+        line = f'"{PYTHONW}" {subprocess.list2cmdline(command[1:])}'.replace("%", "%%")
+        for path, name, value in (
+            (_TYPE_KEY, "", INVITATION_KIND),
+            (rf"{_TYPE_KEY}\DefaultIcon", "", f"{PICTURE},0"),
+            # Or "Open with" would offer Python.
+            (rf"{_TYPE_KEY}\shell\open", "FriendlyAppName", "pkn"),
+            (rf"{_TYPE_KEY}\shell\open\command", "", f'{line} "%1"'),
+            (_SUFFIX_KEY, "", _PROGRAM_ID),
+        ):
+            with winreg.CreateKey(winreg.HKEY_CURRENT_USER, path) as key:
+                winreg.SetValueEx(key, name, 0, winreg.REG_SZ, value)
+        _tell_explorer()
+
+    def remove(self) -> None:
+        self._shortcut.unlink(missing_ok=True)
+        PICTURE.unlink(missing_ok=True)
+        for path in (_SUFFIX_KEY, _TYPE_KEY):
+            with suppress(FileNotFoundError):
+                _delete_key(path)
+        _tell_explorer()
+
+
+def _delete_key(path: str) -> None:
+    with winreg.OpenKey(winreg.HKEY_CURRENT_USER, path) as key:
+        children = [winreg.EnumKey(key, number) for number in range(winreg.QueryInfoKey(key)[0])]
+    for child in children:
+        _delete_key(rf"{path}\{child}")
+    winreg.DeleteKey(winreg.HKEY_CURRENT_USER, path)
+
+
+def _tell_explorer() -> None:
+    ctypes.windll.shell32.SHChangeNotify(shellcon.SHCNE_ASSOCCHANGED, shellcon.SHCNF_IDLIST, None, None)
