@@ -1,9 +1,5 @@
 # /// script
 # requires-python = ">=3.11,<3.15"
-#
-# [tool.uv]
-# # Many offices inspect TLS with an authority that only the system knows.
-# system-certs = true
 # ///
 """Install or update pkn from this folder, with its icon, and open it in the browser: `uv run start.py`.
 
@@ -100,7 +96,9 @@ def main() -> None:
         work = Path(name)
         wheel, no_editor = _build(work)
         if no_editor and pkn.has(f"{BUILT}/editor.js") and not given.without_editor:
-            raise Failed(f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor.")
+            raise Failed(
+                f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor."
+            )
         requirement = f"pknd{'[assistants]' if given.assistants or has_assistants else ''} @ {wheel.as_uri()}"
         # A trial fills uv's cache, and meets most faults while the old daemon still runs.
         print("Fetching the libraries. The first time, this takes some minutes.", flush=True)
@@ -125,6 +123,7 @@ def main() -> None:
 def _prepare() -> None:
     if "UV" not in os.environ:
         raise Failed("This needs uv (https://docs.astral.sh/uv/). Run it with: uv run start.py")
+    version = tuple(map(int, re.findall(r"\d+", _ask_uv("--version"))[:3]))
     if sys.platform == "win32":  # noqa: TID251
         import winreg
 
@@ -133,13 +132,14 @@ def _prepare() -> None:
                 "pkn's setup has installed it here, and a newer setup updates it. To remove it, or to use "
                 "start.py instead, uninstall pkn in Windows' Settings under Apps. Your data stays."
             )
-        if tuple(map(int, re.findall(r"\d+", _ask_uv("--version"))[:3])) < OLDEST_UV_ON_WINDOWS:
+        if version < OLDEST_UV_ON_WINDOWS:
             raise Failed("pkn needs uv 0.12.4 or newer on Windows. First run: uv self update")
     # The environment of this script lies in uv's cache, so nothing lasting may depend on it.
     os.environ.pop("VIRTUAL_ENV", None)
     paths = [one for one in os.get_exec_path() if Path(one) != Path(sys.executable).parent]
     os.environ["PATH"] = os.pathsep.join(paths)
-    os.environ.setdefault("UV_SYSTEM_CERTS", "true")
+    # `uv tool` does not read this from pyproject.toml.
+    os.environ.setdefault("UV_SYSTEM_CERTS" if version >= (0, 11) else "UV_NATIVE_TLS", "true")
 
 
 def _build(folder: Path) -> tuple[Path, str]:

@@ -58,7 +58,7 @@ def _lacks(what: str) -> str | None:
         return None if shutil.which("node") and shutil.which("npm") else "Node.js and npm are not installed"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
-    if what in ("ffmpeg", "rclone", "syncthing", "weed"):
+    if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate"):
         return None if shutil.which(what) else f"{what} is not installed"
     if what == "pandoc":
         listed = ["pandoc", "--list-input-formats"]

@@ -132,7 +132,18 @@ def test_each_platform_has_all_wheels(platform: str) -> None:
     for version in VERSIONS:
         if (platform, version) not in NOT_SERVED:
             target = ("--python-platform", platform, "--python-version", version, "--python", sys.executable)
-            _run(UV, "pip", "compile", "pyproject.toml", "--extra=assistants", "--only-binary=:all:", *target)
+            # start.py installs the tested versions, and never takes the newest Python.
+            tested = () if version == VERSIONS[-1] else ("--constraints=requirements/dev.txt",)
+            _run(
+                UV,
+                "pip",
+                "compile",
+                "pyproject.toml",
+                "--extra=assistants",
+                "--only-binary=:all:",
+                *target,
+                *tested,
+            )
 
 
 @pytest.mark.long

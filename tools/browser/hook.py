@@ -1,12 +1,14 @@
 """The step of a wheel's build that bundles the visual editor, with the packages of package-lock.json.
 
-If that fails, the wheel has the Markdown editor alone, and a file with the reason for `pkn doctor`.
+If that fails, the wheel has the Markdown editor alone. start.py and `pkn doctor` read the reason in a file.
 """
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
+import ssl
 import subprocess
 import tempfile
 from pathlib import Path
@@ -67,6 +69,14 @@ def _has_node() -> bool:
     return (major := re.match(r"v(\d+)", said)) is not None and int(major[1]) >= _OLDEST_NODE
 
 
+def _system_trust(folder: Path) -> dict[str, str]:
+    """Return the variables that make Node trust the system's authorities. Before 22.19 it needs a file."""
+    authorities = ssl.create_default_context().get_ca_certs(binary_form=True)
+    file = folder / "authorities.pem"
+    file.write_text("".join(map(ssl.DER_cert_to_PEM_cert, authorities)), "ascii")
+    return {"NODE_USE_SYSTEM_CA": "1", "NODE_EXTRA_CA_CERTS": str(file)}
+
+
 def _npm(folder: Path, *words: str) -> str | None:
     """Run npm, and return why it failed."""
     if (npm := shutil.which("npm")) is None:
@@ -75,6 +85,7 @@ def _npm(folder: Path, *words: str) -> str | None:
         done = subprocess.run(
             [npm, *words],
             cwd=folder,
+            env=_system_trust(folder) | dict(os.environ),
             capture_output=True,
             encoding="utf-8",
             errors="replace",

@@ -12,8 +12,10 @@ from pathlib import Path
 from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
 from pkn_cli.failures import Failure
+from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.service.manager import service_name
 from pkn_cli.starting import START_SECONDS, ensure_daemon, is_new
+from pkn_protocol.control.invitations import OPEN_INVITATION, OfferRequest
 from pkn_protocol.control.status import OPEN_BROWSER
 from pkn_system import system
 
@@ -42,8 +44,8 @@ def open_pkn(app: App, file: Path | None) -> None:
 
 def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
     try:
-        invitation = None if file is None else _invitation_in(file)
-    except (Failure, OSError) as error:
+        invitation = None if file is None else read_invitation_file(file)
+    except Failure as error:
         advice = "Save the file from the mail again, or ask your colleague for a new invitation."
         return View("This invitation does not open.", in_sentences(error), advice)
     slow_from = time.monotonic() + START_SECONDS  # noqa: TID251
@@ -56,11 +58,12 @@ def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
 
     try:
         ensure_daemon(app, ["--web"] if is_new(app.home) else [], show)
-        address = app.client.call(OPEN_BROWSER).url or ""
+        if invitation is None:
+            return app.client.call(OPEN_BROWSER).url or ""
+        return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""
     except Exception as error:  # A traceback would reach nobody.
         reason = in_sentences(error)
         return View("pkn did not start.", reason, _AFTER_FAILURE, f"Your data and pknd.log are in {app.home}")
-    return address if invitation is None else JOIN
 
 
 def in_sentences(error: Exception) -> str:

@@ -65,7 +65,10 @@ class DesktopEntry:
     def _renew_caches(self) -> None:
         if self._theme.is_dir():
             os.utime(self._theme)
-        for program, folder in (("update-mime-database", "mime"), ("update-desktop-database", "applications")):
+        for program, folder in (
+            ("update-mime-database", "mime"),
+            ("update-desktop-database", "applications"),
+        ):
             # A machine without the program has no such cache. Its complaints are about others' files.
             if shutil.which(program):
                 subprocess.run([program, self._data / folder], capture_output=True, check=False)

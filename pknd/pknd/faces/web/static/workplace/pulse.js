@@ -22,7 +22,7 @@ function setStopped(/** @type {boolean} */ isStopped) {
   notice.textContent = [
     isLocal ? "pkn is not running, or does not answer." : "pkn on your computer does not answer.",
     document.querySelector("[data-editor]") ? "Your text stays here, and you can write on." : "",
-    isLocal ? "Start pkn, and this page goes on by itself." : "This page goes on when it is back.",
+    isLocal ? "Click the pkn icon, and this page goes on by itself." : "This page goes on when it is back.",
   ].join(" ");
   if (isStopped) document.body.append(notice);
   else notice.remove();

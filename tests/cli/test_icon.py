@@ -1,0 +1,126 @@
+"""A click on the icon, with a real daemon."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+import sys
+from urllib.error import HTTPError
+
+import pytest
+from playwright.sync_api import expect
+
+from pkn_cli import starting
+from pkn_cli.context import App
+from pkn_cli.desktop.installing import stop
+from pkn_protocol.control.status import CLOSE_BROWSER, UPGRADE_FILE
+from tests.support.chromium import chromium
+from tests.support.harness import wait_for
+from tests.support.icon import Desktop, follow, pages
+
+__all__ = ["chromium"]
+
+pytestmark = pytest.mark.needs("posix")
+
+_HOLD_HOME = """
+import pathlib, sys
+from pknd.storage.store.engine.lock import HomeLock
+lock = HomeLock(pathlib.Path(sys.argv[1]))
+print(flush=True)
+sys.stdin.read()
+"""
+
+
+@pytest.fixture
+def desktop(tmp_path):
+    made = Desktop(tmp_path, "Zoë's 100%")
+    yield made
+    stop(App(str(made.home)))
+
+
+@pytest.fixture
+def click(desktop, no_forks):
+    processes = []
+
+    def start(*words):
+        command = [sys.executable, "-P", "-m", "pkn_cli.desktop", *map(str, words)]
+        processes.append(
+            subprocess.Popen(command, env=desktop.environment, stderr=subprocess.PIPE, text=True)
+        )
+        return processes[-1]
+
+    yield start
+    for process in processes:
+        with process:
+            process.kill()
+
+
+def test_a_broken_setting_shows_in_the_browser(desktop, click):
+    (desktop.home / "config.toml").write_text('listen = "<b>"')
+    process = click()
+    _, page = follow(desktop.next_address())
+    assert "pkn did not start" in page and "config.toml" in page and "<b>" not in page
+    assert process.wait(60) == 0
+
+
+@pytest.mark.slow
+def test_a_taken_port_is_named(desktop, click):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        (desktop.home / "config.toml").write_text(f'listen = "127.0.0.1:{port}"\nmdns = false')
+        click()
+        _, page = follow(desktop.next_address())
+    assert "pkn did not start" in page and str(port) in page
+
+
+@pytest.mark.slow
+def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(desktop, click):
+    both = click(), click()
+    address = desktop.next_address()
+    tab = pages(address)
+    wait_for("one click to give way", lambda: any(one.poll() == 0 for one in both))
+    if "pkn is starting" in (first := next(tab))[1]:
+        with pytest.raises(HTTPError) as refused:
+            follow(address)
+        refused.value.close()
+    assert "Welcome to pkn" in [first, *tab][-1][1]
+    assert [one.wait(60) for one in both] == [0, 0] and len(desktop.addresses()) == 1
+
+    App(str(desktop.home)).client.call(CLOSE_BROWSER)
+    click()
+    assert "Welcome to pkn" in follow(desktop.next_address())[1]
+
+    file = desktop.user / 'Join "aero" %f.pkninvite'
+    for content in (b"", bytes(range(256)), b"A" * 20_000_000):
+        file.write_bytes(content)
+        click(file)
+        page = follow(desktop.next_address())[1]
+        assert "This invitation does not open" in page or 'role="alert"' in page
+
+
+@pytest.mark.slow
+def test_without_a_browser_the_reason_is_printed(desktop, click):
+    desktop.add_program("browser", "exit 1")
+    process = click(desktop.user / "gone.pkninvite")
+    assert "gone.pkninvite" in process.communicate(timeout=60)[1] and process.returncode == 1
+
+
+@pytest.mark.slow
+@pytest.mark.needs("chromium")
+def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(desktop, click, chromium):
+    page = chromium.new_context().new_page()
+    hold = [sys.executable, "-c", _HOLD_HOME, desktop.home]
+    with subprocess.Popen(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout and holder.stdout.readline()
+        click()
+        page.goto(desktop.next_address())
+        expect(page.get_by_role("heading")).to_have_text("pkn is starting…")
+        (desktop.home / UPGRADE_FILE).write_text("step 3 of 7")
+        expect(page.get_by_text("step 3 of 7")).to_be_visible()
+    expect(page.get_by_role("heading", name="Welcome to pkn")).to_be_visible()
+
+
+@pytest.mark.slow
+def test_a_living_daemon_has_no_deadline(desktop, monkeypatch):
+    monkeypatch.setattr(starting, "START_SECONDS", 0)
+    starting.ensure_daemon(App(str(desktop.home)), ["--name", "Anna"], print)
