@@ -16,7 +16,7 @@ from pkn_cli.desktop.installing import stop
 from pkn_protocol.control.status import CLOSE_BROWSER, UPGRADE_FILE
 from tests.support.chromium import chromium
 from tests.support.harness import wait_for
-from tests.support.icon import Desktop, follow, pages
+from tests.support.icon import Account, follow, pages
 
 __all__ = ["chromium"]
 
@@ -32,20 +32,20 @@ sys.stdin.read()
 
 
 @pytest.fixture
-def desktop(tmp_path):
-    made = Desktop(tmp_path, "Zoë's 100%")
+def account(tmp_path):
+    made = Account(tmp_path, "Zoë's 100%")
     yield made
     stop(App(str(made.home)))
 
 
 @pytest.fixture
-def click(desktop, no_forks):
+def click(account, no_forks):
     processes = []
 
     def start(*words):
         command = [sys.executable, "-P", "-m", "pkn_cli.desktop", *map(str, words)]
         processes.append(
-            subprocess.Popen(command, env=desktop.environment, stderr=subprocess.PIPE, text=True)
+            subprocess.Popen(command, env=account.environment, stderr=subprocess.PIPE, text=True)
         )
         return processes[-1]
 
@@ -55,28 +55,28 @@ def click(desktop, no_forks):
             process.kill()
 
 
-def test_a_broken_setting_shows_in_the_browser(desktop, click):
-    (desktop.home / "config.toml").write_text('listen = "<b>"')
+def test_a_broken_setting_shows_in_the_browser(account, click):
+    (account.home / "config.toml").write_text('listen = "<b>"')
     process = click()
-    _, page = follow(desktop.next_address())
+    _, page = follow(account.next_address())
     assert "pkn did not start" in page and "config.toml" in page and "<b>" not in page
     assert process.wait(60) == 0
 
 
 @pytest.mark.slow
-def test_a_taken_port_is_named(desktop, click):
+def test_a_taken_port_is_named(account, click):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        (desktop.home / "config.toml").write_text(f'listen = "127.0.0.1:{port}"\nmdns = false')
+        (account.home / "config.toml").write_text(f'listen = "127.0.0.1:{port}"\nmdns = false')
         click()
-        _, page = follow(desktop.next_address())
+        _, page = follow(account.next_address())
     assert "pkn did not start" in page and str(port) in page
 
 
 @pytest.mark.slow
-def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(desktop, click):
+def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(account, click):
     both = click(), click()
-    address = desktop.next_address()
+    address = account.next_address()
     tab = pages(address)
     wait_for("one click to give way", lambda: any(one.poll() == 0 for one in both))
     if "pkn is starting" in (first := next(tab))[1]:
@@ -84,43 +84,43 @@ def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(desktop, click):
             follow(address)
         refused.value.close()
     assert "Welcome to pkn" in [first, *tab][-1][1]
-    assert [one.wait(60) for one in both] == [0, 0] and len(desktop.addresses()) == 1
+    assert [one.wait(60) for one in both] == [0, 0] and len(account.addresses()) == 1
 
-    App(str(desktop.home)).client.call(CLOSE_BROWSER)
+    App(str(account.home)).client.call(CLOSE_BROWSER)
     click()
-    assert "Welcome to pkn" in follow(desktop.next_address())[1]
+    assert "Welcome to pkn" in follow(account.next_address())[1]
 
-    file = desktop.user / 'Join "aero" %f.pkninvite'
+    file = account.user / 'Join "aero" %f.pkninvite'
     for content in (b"", bytes(range(256)), b"A" * 20_000_000):
         file.write_bytes(content)
         click(file)
-        page = follow(desktop.next_address())[1]
+        page = follow(account.next_address())[1]
         assert "This invitation does not open" in page or 'role="alert"' in page
 
 
 @pytest.mark.slow
-def test_without_a_browser_the_reason_is_printed(desktop, click):
-    desktop.add_program("browser", "exit 1")
-    process = click(desktop.user / "gone.pkninvite")
+def test_without_a_browser_the_reason_is_printed(account, click):
+    account.add_program("browser", "exit 1")
+    process = click(account.user / "gone.pkninvite")
     assert "gone.pkninvite" in process.communicate(timeout=60)[1] and process.returncode == 1
 
 
 @pytest.mark.slow
 @pytest.mark.needs("chromium")
-def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(desktop, click, chromium):
+def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(account, click, chromium):
     page = chromium.new_context().new_page()
-    hold = [sys.executable, "-c", _HOLD_HOME, desktop.home]
+    hold = [sys.executable, "-c", _HOLD_HOME, account.home]
     with subprocess.Popen(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout and holder.stdout.readline()
         click()
-        page.goto(desktop.next_address())
+        page.goto(account.next_address())
         expect(page.get_by_role("heading")).to_have_text("pkn is starting…")
-        (desktop.home / UPGRADE_FILE).write_text("step 3 of 7")
+        (account.home / UPGRADE_FILE).write_text("step 3 of 7")
         expect(page.get_by_text("step 3 of 7")).to_be_visible()
     expect(page.get_by_role("heading", name="Welcome to pkn")).to_be_visible()
 
 
 @pytest.mark.slow
-def test_a_living_daemon_has_no_deadline(desktop, monkeypatch):
+def test_a_living_daemon_has_no_deadline(account, monkeypatch):
     monkeypatch.setattr(starting, "START_SECONDS", 0)
-    starting.ensure_daemon(App(str(desktop.home)), ["--name", "Anna"], print)
+    starting.ensure_daemon(App(str(account.home)), ["--name", "Anna"], print)

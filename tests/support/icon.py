@@ -13,7 +13,7 @@ QUIET_SETTINGS = 'listen = "127.0.0.1:0"\nmdns = false\n'
 """The icon takes no options for the daemon."""
 
 
-class Desktop:
+class Account:
     """Its browser only notes the addresses that it gets."""
 
     def __init__(self, folder: Path, user: str = "a user") -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import tempfile
+import threading
 import time
+import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -13,7 +15,6 @@ from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import read_invitation_file
-from pkn_cli.service.manager import service_name
 from pkn_cli.starting import START_SECONDS, ensure_daemon, is_new
 from pkn_protocol.control.invitations import OPEN_INVITATION, OfferRequest
 from pkn_protocol.control.status import OPEN_BROWSER
@@ -86,7 +87,7 @@ def _first_click(home: Path) -> Iterator[bool]:
     with ExitStack() as stack:
         try:
             # Not in the home, which only the daemon may make.
-            file = Path(tempfile.gettempdir(), f"{service_name(home)}-{system.user_id()}.click")
+            file = Path(tempfile.gettempdir(), f"pkn-{zlib.crc32(bytes(home)):08x}.click")
             descriptor = system.open_descriptor(file, os.O_RDWR | os.O_CREAT, follow_link=False)
             stack.callback(os.close, descriptor)
             if system.is_own(file):
@@ -94,7 +95,13 @@ def _first_click(home: Path) -> Iterator[bool]:
                 stack.callback(system.delete, file)
             is_first = True
         except BlockingIOError:
-            is_first = time.time() - os.fstat(descriptor).st_mtime > _DOUBLE_CLICK_SECONDS  # noqa: TID251
+            is_first = False
         except OSError:
             is_first = True  # Two tabs are better than none.
-        yield is_first
+        release = threading.Timer(_DOUBLE_CLICK_SECONDS, stack.close)
+        release.start()
+        try:
+            yield is_first
+        finally:
+            release.cancel()
+            release.join()
