@@ -7,6 +7,7 @@ from datetime import date
 
 from pkn_client.calls import Caller
 from pkn_client.errors import Error
+from pkn_protocol.control import shelf
 from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.items import (
     HISTORY,
@@ -115,6 +116,36 @@ class Client(Caller):
     def signatures(self, item: str) -> SignOffRecord:
         """List who has and has not signed, as the asker or an admin."""
         return self.call(RECORD.of(item))
+
+    def pins(self, circle: str) -> tuple[shelf.Shelved, ...]:
+        """List the pages on a team's home, in the order of pinning."""
+        return self.call(shelf.PINNED.of(circle)).items
+
+    def set_pin(self, item: str, *, on: bool = True) -> shelf.Marks:
+        """Pin a page for its whole team, or unpin it."""
+        return self.call((shelf.PIN if on else shelf.UNPIN).of(item))
+
+    def templates(self, circle: str) -> tuple[shelf.Shelved, ...]:
+        """List the templates that a team or section can use."""
+        return self.call(shelf.TEMPLATES.of(circle)).items
+
+    def set_template(self, item: str, *, on: bool = True) -> shelf.Marks:
+        """Offer a page to its team as a template, or stop that."""
+        return self.call((shelf.SET_TEMPLATE if on else shelf.UNSET_TEMPLATE).of(item))
+
+    def publish_from_template(
+        self, item: str, *, title: str | None = None, circle: str | None = None, folder: str | None = None
+    ) -> Published:
+        """Publish a page with a template's text and tags, in its team or in the section `circle`."""
+        return self.call(shelf.FROM_TEMPLATE.of(item), shelf.FromTemplateRequest(title, circle, folder))
+
+    def favourites(self) -> tuple[shelf.Shelved, ...]:
+        """List the user's favourites on this machine."""
+        return self.call(shelf.FAVOURITES).items
+
+    def set_favourite(self, item: str, *, on: bool = True) -> shelf.Marks:
+        """Add a favourite, or remove it."""
+        return self.call((shelf.SET_FAVOURITE if on else shelf.UNSET_FAVOURITE).of(item))
 
     def mailbox(self, circle: str) -> Mailbox:
         """Return the state of a team's mailbox."""

@@ -98,6 +98,7 @@ class Daemon:
             deliveries=network.deliveries,
             mailboxes=faces.mailboxes,
             shelf=library.shelf,
+            templates=library.templates,
             items=library.items,
             editing=library.editing,
             live=library.live,

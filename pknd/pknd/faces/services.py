@@ -58,6 +58,7 @@ from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
 from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
+from pknd.library.templates import Templates
 from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
@@ -206,6 +207,7 @@ class Services:
     identity: Identity
     collections: Collections
     shelf: Shelf
+    templates: Templates
     items: Items
     editing: Editing
     live: Live

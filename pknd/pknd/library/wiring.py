@@ -40,6 +40,7 @@ from pknd.library.search.service import Queries
 from pknd.library.search.shared_items import SharedItems
 from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
+from pknd.library.templates import Templates
 from pknd.network.channel.connection import Connection
 from pknd.network.handlers import PeerHandlers
 from pknd.network.reach.holders import reach_device
@@ -105,6 +106,7 @@ class LibraryWing:
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
         )
+        self.templates = Templates(env, items, self.shelf)
         self.editing = Editing(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
         self.live = Live(env, people, colleagues, publisher, items)

@@ -36,6 +36,7 @@ from pkn_protocol.control import (
     remarks,
     review,
     roles,
+    shelf,
     sign_offs,
     status,
     summaries,
@@ -47,6 +48,7 @@ from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.reading.shelf import TEMPLATES
 
 _MOST_KEPT = 1_000
 _Written = TypeVar("_Written", items.Published, remarks.Remark)
@@ -74,7 +76,7 @@ class EditBases:
 
 def bind_all(router: Router, services: Services) -> None:
     """Bind every route of the control API."""
-    for part in (_daemon, _items, _signing, _finding, _transfer, _people, _network):
+    for part in (_daemon, _items, _shelf, _signing, _finding, _transfer, _people, _network):
         part(router, services)
 
 
@@ -185,6 +187,7 @@ def _items(router: Router, to: Services) -> None:
     bind(comments.DECLINE, to.editing.decline)
     bind(readers.CHANGE_READERS, to.readers.change)
     bind(pages.CUT, lambda ref, asked: located(to.editing.cut(ref, asked)))
+    bind(shelf.FROM_TEMPLATE, lambda ref, asked: located(to.templates.publish(ref, asked)))
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.items.old_versions.drop)
     bind(comments.COMMENT, to.items.comment)
@@ -193,6 +196,22 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
     bind(remarks.TAG, to.remarks.tag)
     bind(remarks.SHARE, to.remarks.share)
+
+
+def _shelf(router: Router, to: Services) -> None:
+    async def listed(found: Awaitable[list[shelf.Shelved]]) -> shelf.ShelvedItems:
+        return shelf.ShelvedItems(tuple(await found))
+
+    bind = router.bind
+    bind(shelf.PINNED, lambda circle: listed(to.shelf.pinned(circle)))
+    bind(shelf.PIN, lambda ref: to.shelf.pin(ref, wanted=True))
+    bind(shelf.UNPIN, lambda ref: to.shelf.pin(ref, wanted=False))
+    bind(shelf.TEMPLATES, lambda circle: listed(to.shelf.templates(circle)))
+    bind(shelf.SET_TEMPLATE, lambda ref: to.shelf.pin(ref, wanted=True, among=TEMPLATES))
+    bind(shelf.UNSET_TEMPLATE, lambda ref: to.shelf.pin(ref, wanted=False, among=TEMPLATES))
+    bind(shelf.FAVOURITES, lambda: listed(to.shelf.favourites()))
+    bind(shelf.SET_FAVOURITE, lambda ref: to.shelf.star(ref, wanted=True))
+    bind(shelf.UNSET_FAVOURITE, lambda ref: to.shelf.star(ref, wanted=False))
 
 
 def _signing(router: Router, to: Services) -> None:

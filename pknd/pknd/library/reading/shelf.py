@@ -7,9 +7,10 @@ import sqlite3
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import asdict, field
-from typing import NamedTuple
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.shelf import Marks, Shelved
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
@@ -40,24 +41,6 @@ _SAVE_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_MS = 30 * 60_000
 """A longer pause between two views of a circle's home page starts a new visit."""
-
-
-class Shelved(NamedTuple):
-    id: str
-    title: str
-    kind: str
-    audience: str
-    folder: str
-    excerpt: str
-
-
-class Marks(NamedTuple):
-    item: str
-    is_favourite: bool
-    is_pinned: bool
-    pins_in: str | None
-    """The name of the item's circle, if the user may pin there."""
-    is_template: bool = False
 
 
 @dataclass(slots=True)
@@ -131,20 +114,21 @@ class Shelf:
         def work(db: sqlite3.Connection) -> Marks:
             is_favourite = cid in favourites or any(present_id(db, one) == cid for one in favourites)
             circle = state_of(db, cid).circle
-            if circle is None or circle not in view.circles or only_reads(view, circle):
-                return Marks(item, is_favourite, False, None)
+            if circle is None or circle not in view.circles:
+                return Marks(item, is_favourite)
             is_pinned = bool(setting_of(db, circle, f"{PINS}/{item}").title)
             is_template = bool(setting_of(db, circle, f"{TEMPLATES}/{item}").title)
-            return Marks(item, is_favourite, is_pinned, audience_label(view, circle), is_template)
+            pins_in = None if only_reads(view, circle) else audience_label(view, circle)
+            return Marks(item, is_favourite, is_pinned, is_template, pins_in)
 
         return await self._env.store.read(work)
 
-    async def star(self, ref: str, *, wanted: bool) -> None:
+    async def star(self, ref: str, *, wanted: bool) -> Marks:
         """Add a favourite or remove it. Raises DomainError if there are too many."""
         kept = await self._loaded()
+        item = await self._env.store.read(lambda db: find_item(db, ref).record.item_id)
 
         def work(db: sqlite3.Connection) -> list[Cid]:
-            item = find_item(db, ref).record.item_id
             others = [one for one in kept.favourites if present_id(db, one) != item]
             if wanted and len(others) >= MOST_FAVOURITES:
                 # Until now they were kept, since a page can come back from the trash.
@@ -157,6 +141,7 @@ class Shelf:
         async with self._starring:
             kept.favourites = await self._env.store.read(work)
             await self._save(kept)
+        return await self.marks(cid_text(item))
 
     async def pinned(self, circle: str) -> list[Shelved]:
         """List a circle's pinned pages in the order of pinning."""
@@ -164,13 +149,22 @@ class Shelf:
         return await self._env.store.read(lambda db: self._pinned(db, audience, PINS))
 
     async def templates(self, circle: str) -> list[Shelved]:
-        """List a circle's templates by title."""
-        audience = find_circle(self._publisher.people, circle).id
-        found = await self._env.store.read(lambda db: self._pinned(db, audience, TEMPLATES))
-        return sorted(found, key=lambda one: one.title.casefold())
+        """List a circle's templates by title. Those of a section's team follow."""
+        found: list[Shelved] = []
+        for audience in self.template_sources(circle).values():
+            marked = await self._env.store.read(partial(self._pinned, circle=audience, among=TEMPLATES))
+            found += sorted(marked, key=lambda one: one.title.casefold())
+        return found
 
-    async def pin(self, ref: str, *, wanted: bool, among: str = PINS) -> list[str]:
-        """Pin a page for its whole circle, or unpin it if not `wanted`. Return error messages, [] on success.
+    def template_sources(self, circle: str) -> dict[str, str]:
+        """Map names to ids for the circles that all members of one can read: itself, and a section's team."""
+        view = self._publisher.people
+        own = find_circle(view, circle).id
+        teams = (team for team in view.circles if any(one.id == own for one in view.sections_of(team)))
+        return {audience_label(view, one): one for one in (own, *teams)}
+
+    async def pin(self, ref: str, *, wanted: bool, among: str = PINS) -> Marks:
+        """Pin a page for its whole circle, or unpin it if not `wanted`.
 
         With `among=TEMPLATES`, mark or unmark the page as a template instead.
         """
@@ -181,18 +175,21 @@ class Shelf:
             if state.circle is None or state.circle not in view.circles:
                 raise DomainError(ErrorCode.BAD_REQUEST, f"only a page of your team can be a {mark}")
             check_writer(view, state.circle)
-            if wanted and len(self._pinned(db, state.circle, among)) >= _MOST_MARKED[among]:
+            if wanted and state.is_trashed:
+                raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
+            others = [one for one in self._pinned(db, state.circle, among) if one.id != cid_text(state.item)]
+            if wanted and len(others) >= _MOST_MARKED[among]:
                 message = f"the team already has {_MOST_MARKED[among]} {mark}s, the maximum"
                 raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
-            return state.circle, f"{among}/{cid_text(state.item)}"
+            return state.circle, cid_text(state.item)
 
-        circle, path = await self._env.store.read(work)
+        circle, item = await self._env.store.read(work)
+        path = f"{among}/{item}"
         setting = {(circle, path): Placement(folder=path, title="pinned" if wanted else "")}
-        failed = await set_folders(self._env.store, self._publisher, setting)
-        return [
-            f"the {mark} was last changed at a time ahead of this machine's clock; try again later"
-            for _ in failed
-        ]
+        if await set_folders(self._env.store, self._publisher, setting):
+            message = f"the {mark} was last changed at a time ahead of this computer's clock"
+            raise DomainError(ErrorCode.CONFLICT, message, "try again later")
+        return await self.marks(item)
 
     def _pinned(self, db: sqlite3.Connection, circle: str, among: str) -> list[Shelved]:
         ids = []

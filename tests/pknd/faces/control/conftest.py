@@ -221,6 +221,7 @@ def services(script: Script, home: Home) -> Services:
         identity=every,
         collections=every,
         shelf=every,
+        templates=every,
         mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,

@@ -12,10 +12,10 @@ from jinja2.runtime import LoopContext
 
 import pknd
 from pkn_protocol import control
+from pkn_protocol.control.shelf import Shelved
 from pknd.formats.html.outline import Heading
 from pknd.library.reading.collections import Branch
 from pknd.library.reading.recent_changes import Change
-from pknd.library.reading.shelf import Shelved
 from pknd.storage.store.records.trees import Entry
 from tests.support.page import Browser, anna, browser, published
 

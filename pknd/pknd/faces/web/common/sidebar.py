@@ -15,6 +15,7 @@ from markupsafe import Markup
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.shelf import Shelved
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import dataclass
@@ -25,7 +26,6 @@ from pknd.faces.web.common.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.faces.web.face import COOKIE, FACE, REVISION, SHOWN, STAMP, Face
 from pknd.faces.web.news.inbox import is_read
 from pknd.library.reading.collections import Level
-from pknd.library.reading.shelf import Shelved
 from pknd.storage.store.records.trees import Child, Folder
 
 _MARK = b"<!--sidebar-->"

@@ -2,31 +2,22 @@
 
 from __future__ import annotations
 
-import asyncio
-import re
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from typing import Any
 
 from aiohttp import web
 
 from pkn_protocol.control.collections import TreeRequest
-from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.pages import CutRequest
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.shelf import FromTemplateRequest
 from pkn_protocol.records.paths import TOP
-from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, tree_around
 from pknd.faces.web.editors.draft_forms import opened, start_of
 from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
-from pknd.formats.capture.syntax.links import LinkForm, found_links
-from pknd.library.links.titles import names_file
-from pknd.library.publishing.uploads import file_name, with_ids
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
-
-_FETCH_SECONDS = 10.0
 
 
 def routes() -> list[web.RouteDef]:
@@ -41,33 +32,29 @@ async def _templates(request: web.Request) -> web.StreamResponse:
     face, circle = request.app[FACE], request.query.get("circle", "")
     wanted = TreeRequest(circle, None, request.query.get("path", TOP), limit=TreeView.rows)
     tree = TreeView(await face.services.collections.branch(wanted), await face.speakers())
-    found = [one for name in _sources(face, tree.name) for one in await face.services.shelf.templates(name)]
+    found = await face.services.shelf.templates(tree.name)
     return face.render(request, "templates.html", tree=tree, templates=found)
-
-
-def _sources(face: Face, circle: str) -> list[str]:
-    """List the circles whose pages all members of a circle can read: itself, and the team of a section."""
-    return [circle, *(one.name for one in face.services.collections.teams() if circle in one.sections)]
 
 
 async def _open(request: web.Request) -> web.StreamResponse:
     """Open the editor with an item's text. With `to` it is a template, which goes into `folder` there."""
     face, query = request.app[FACE], request.query
-    origin = await face.services.items.show(request.match_info["item"], fetch=True, timeout_s=_FETCH_SECONDS)
-    if origin.text is None or origin.text_state is not TextState.WHOLE:
-        raise DomainError(ErrorCode.CONFLICT, "a copy needs a text that is here and not too long")
+    origin = await face.services.templates.origin(request.match_info["item"])
     context = await _context(face, origin)
-    values = BLANK | {"text": origin.text, "to": context["offered"][0]}
+    values = BLANK | {"text": origin.text or "", "to": context["offered"][0]}
     values["origin"] = await start_of(face, origin) if origin.in_circle else ""
     team = query.get("to", origin.audience)
     circles = [one for one in await face.writable_circles() if one.name == team]
-    if circles and origin.audience in _sources(face, team):
+    wanted = FromTemplateRequest(None, team, query.get("folder"))
+    if "to" not in query:
+        wanted = FromTemplateRequest(f"Copy of {origin.title}", team, origin.folder)
+    if circles and (draft := await face.services.templates.draft(origin, wanted)):
         # It is the team's new page. A cutting would be offered as a change to its origin.
         values |= {
-            "title": _dated(origin.title, face.now()) if "to" in query else f"Copy of {origin.title}",
-            "text": await asyncio.to_thread(_portable, origin),
-            "tags": ", ".join(origin.tags),
-            "folder": query.get("folder", "") if "to" in query else (origin.folder or "").strip("/"),
+            "title": draft.title or "",
+            "text": draft.text or "",
+            "tags": ", ".join(draft.tags),
+            "folder": (draft.folder or "").strip("/"),
             "to": team,
         }
         context |= {"action": "/write", "circles": circles, "offered": [team, PRIVATE]}
@@ -106,22 +93,3 @@ async def _context(face: Face, origin: ItemDetail) -> dict[str, Any]:
         "offered": offered,
         "has_visual": await has_visual_editor(),
     }
-
-
-def _dated(title: str, now: int) -> str:
-    """Suggest a title for a page from a template. Two pages with one title would confuse links."""
-    name = re.sub(r"(?i)\(?\btemplate\b\)?:?", "", title).strip(" -:")
-    return f"{' '.join(name.split())} {datetime.fromtimestamp(now / 1000, UTC).astimezone():%Y-%m-%d}".strip()
-
-
-def _portable(origin: ItemDetail) -> str:
-    """Return a text without its title, and with ids for the paths that only its own record explains."""
-    text = re.sub(rf"\A\s*#[ \t]+{re.escape(origin.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", origin.text or "")
-    items = {}
-    for link in found_links(text):
-        is_path = (
-            names_file(link.target) if link.form is LinkForm.WIKI else not link.target.startswith("pkn:")
-        )
-        if is_path and (item := origin.targets.get(link.target)):
-            items[file_name(link)] = item + "".join(file_name(link).partition("#")[1:])
-    return with_ids(text, items)

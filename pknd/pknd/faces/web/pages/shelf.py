@@ -31,10 +31,10 @@ async def _mark(request: web.Request) -> web.StreamResponse:
     fields, notes = await face.form(request), []
     wanted = field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
-        notes = await face.services.shelf.pin(ref, wanted=wanted)
+        await face.services.shelf.pin(ref, wanted=wanted)
     elif request.path.endswith("/template"):
-        notes = await face.services.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
-        notes = notes or ["the team finds it under “New from template” now"] * wanted
+        await face.services.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
+        notes = ["the team finds it under “New from template” now"] * wanted
     else:
         await face.services.shelf.star(ref, wanted=wanted)
     return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)
