@@ -137,6 +137,9 @@ async def _enter(request: web.Request) -> web.StreamResponse:
     if admitted is None:
         return face.stranger(request)
     cookie, target = admitted
+    if face.gate.knows(held := request.cookies.get(cookie_name(face.port), "")):
+        # The forms of the browser's open tabs are bound to it.
+        cookie = held
     target = own_address(request.query.get("to", target)) or "/"
     response = go_to(target)
     if request.headers.get("Sec-Fetch-Site") in ("same-site", "cross-site"):
