@@ -102,6 +102,9 @@ def _lacks(what: str) -> str | None:
     if what == "delay":
         found = shutil.which("vde_switch") and shutil.which("wirefilter") and Path("/dev/net/tun").exists()
         return None if found else "a delay needs vde-switch, vde-wirefilter and tap devices"
+    if what == "dunst":
+        missing = [name for name in ("dunst", "dbus-daemon", "Xvfb", "xdotool") if shutil.which(name) is None]
+        return f"{', '.join(missing)}: not installed" if missing else None
     if what == "avahi":
         programs = ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare")
         missing = [name for name in programs if shutil.which(name) is None]
@@ -127,6 +130,8 @@ def pytest_configure(config: pytest.Config) -> None:
                 config.add_cleanup(socket.create_server(("127.0.0.1", port)).close)
     # A shell's background jobs ignore SIGINT. Commands would inherit that, and tests of Ctrl-C would hang.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # No daemon of a test may notify on the real desktop.
+    os.environ["DBUS_SESSION_BUS_ADDRESS"] = f"unix:path={os.devnull}"
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()

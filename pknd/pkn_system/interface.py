@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from socket import socket
     from subprocess import Popen
 
+    from pkn_system.notifiers.interface import Notifier
+
 Mark = Literal["link", "cloud", "hidden"]
 
 
@@ -275,6 +277,10 @@ class Desktop(ABC):
 
     def prepare_streams(self) -> None:
         """Make the standard streams take any character, and a terminal take escape sequences."""
+
+    @abstractmethod
+    def notifier(self) -> Notifier:
+        """Make what shows notifications on the desktop."""
 
     @abstractmethod
     def terminal_name(self, descriptor: int) -> str:

@@ -8,11 +8,15 @@ import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
 
 from pkn_system.interface import Icon
 from pkn_system.posix import Posix
+
+if TYPE_CHECKING:
+    from pkn_system.notifiers.interface import Notifier
 
 _THREAD_NICENESS = 5
 """A third of the weight of the event loop's thread: new records wait less while large contents are read."""
@@ -77,6 +81,11 @@ class Linux(Posix):
 
     def trim_heap(self) -> None:
         _call_glibc("malloc_trim", 0)
+
+    def notifier(self) -> Notifier:
+        from pkn_system.notifiers.session_bus import BusNotifier
+
+        return BusNotifier()
 
     def gateway(self) -> str | None:
         from pkn_system.gateways import gateway_of_linux

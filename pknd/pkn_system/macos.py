@@ -9,11 +9,15 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 assert sys.platform == "darwin"
 
 from pkn_system.interface import Icon, Mark
 from pkn_system.posix import Posix
+
+if TYPE_CHECKING:
+    from pkn_system.notifiers.interface import Notifier
 
 _PATH_BYTES = 1024
 """MAXPATHLEN, which is what F_GETPATH fills."""
@@ -96,6 +100,11 @@ class MacOS(Posix):
         command = ["/usr/bin/xattr", "-w", "com.apple.quarantine", mark, str(path.absolute())]
         if subprocess.run(command, capture_output=True, check=False).returncode:
             raise OSError(errno.ENOTSUP, "This volume keeps no attributes")
+
+    def notifier(self) -> Notifier:
+        from pkn_system.notifiers.apple_script import ScriptNotifier
+
+        return ScriptNotifier()
 
     def gateway(self) -> str | None:
         from pkn_system.gateways import gateway_of_bsd, printed_by

@@ -60,7 +60,7 @@ class Daemon:
         self.faces = faces = FacesWing(storage, social, network, library, lambda: services)
         self.transfer = transfer = TransferWing(storage, social, network, library, faces.browser.site)
         services: Services = self._services()
-        loops = network.loops | library.loops | storage.loops | transfer.loops
+        loops = network.loops | library.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.recall(network.candidates)
         await network.channel.start(storage.config.config.listen, library.peer_handlers)
@@ -112,6 +112,7 @@ class Daemon:
             query=library.queries,
             discovering=library.discovering,
             news=library.news,
+            notifications=faces.notifications,
             watching=library.watching,
             feeds=transfer.feeds,
             own_feeds=transfer.own_feeds,

@@ -40,7 +40,7 @@ def print_news(line: NewsLine, number: str = "") -> None:
     `number` begins the line, and ends with spaces.
     """
     title = title_of(line.item.title)
-    said = line.plain_quote or line.quote
+    said = line.mention_line or line.plain_quote or line.quote
     if said and not _is_rated(line):
         title = f"{clip(title, _COMMENTED_TITLE)}: {clip(title_of(said), _COMMENT)}"
     _print(

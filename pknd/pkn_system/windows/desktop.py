@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TextIO
+from typing import TYPE_CHECKING, TextIO
 
 assert sys.platform == "win32"
 
@@ -21,6 +21,9 @@ import win32console
 
 from pkn_system.interface import Desktop, Icon, Manager
 from pkn_system.windows.errors import os_errors
+
+if TYPE_CHECKING:
+    from pkn_system.notifiers.interface import Notifier
 
 _ESCAPE_SEQUENCES = 0x4
 """ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
@@ -71,6 +74,11 @@ class WindowsDesktop(Desktop):
     def terminal_name(self, descriptor: int) -> str:
         # The last process in the list is the shell that opened the console.
         return f"console-{int(win32console.GetConsoleWindow())}-{win32console.GetConsoleProcessList()[-1]}"
+
+    def notifier(self) -> Notifier:
+        from pkn_system.notifiers.tray import TrayNotifier
+
+        return TrayNotifier()
 
     def shell_word(self, text: str) -> str:
         if re.fullmatch(r"[\w+=:./\\-]+", text):

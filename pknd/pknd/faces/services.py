@@ -44,6 +44,7 @@ from pkn_protocol.values import value_class
 from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
 from pknd.faces.mailboxes import MailboxDesk
+from pknd.faces.notifications.service import Notifications
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.drafts.service import Drafts
 from pknd.library.editing.service import Editing
@@ -221,6 +222,7 @@ class Services:
     query: Queries
     discovering: Discovering
     news: NewsFeed
+    notifications: Notifications
     watching: Watching
     feeds: FeedsService
     own_feeds: OwnFeedsService

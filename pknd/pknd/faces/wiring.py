@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
 from pknd.faces.mailboxes import MailboxDesk
+from pknd.faces.notifications.service import Notifications
 from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
@@ -33,6 +34,15 @@ class FacesWing:
         self.browser = WebInterface(env, config, services)
         self.review = SharingReview(env, people, services, people.changed.tell)
         self.mailboxes = MailboxDesk(env.store, people, network.mailboxes, network.joins)
+        self.notifications = Notifications(
+            env,
+            config,
+            people,
+            library.news,
+            is_catching_up=lambda: not sync.is_caught_up() or network.mailboxes.is_reading(),
+            sign_in=self.browser.open,
+        )
+        self.loops = {"notifications": self.notifications.run}
         self.report = report = StatusReport(
             env,
             config,

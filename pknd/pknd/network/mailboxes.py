@@ -76,6 +76,10 @@ class Mailboxes:
     async def alerts(self) -> list[Alert]:
         return await self._service.alerts() if self._service else []
 
+    def is_reading(self) -> bool:
+        """Tell whether a round is in progress that may bring more records."""
+        return self._service is not None and any(box.is_reading for box in self._service.boxes)
+
     def hurry(self) -> None:
         for box in self._service.boxes if self._service else ():
             box.hurry()

@@ -107,6 +107,8 @@ class NewsLine:
 
     `watched`: the user watches the item or its folder. Then moved-in, moved-out and refiled are events too.
     One line stands for all its unread edits. For a text, `since` is the number of the version before them.
+
+    `mention_line` is the line that names the user in a page or a long comment, as it reads now.
     """
 
     reason: NewsReason
@@ -129,6 +131,7 @@ class NewsLine:
     event_time: int | None = None
     watched: bool = False
     since: int | None = None
+    mention_line: str = ""
 
     @property
     def event_words(self) -> tuple[str, str]:

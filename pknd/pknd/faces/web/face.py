@@ -25,6 +25,7 @@ from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
+from pknd.faces.news_words import entry
 from pknd.faces.services import Services
 from pknd.faces.web import static_files
 from pknd.faces.web.common import signs
@@ -36,7 +37,6 @@ from pknd.faces.web.common.words import (
     Speaker,
     calendar_day,
     day,
-    entry,
     few,
     former_member,
     listed,
@@ -236,6 +236,7 @@ class Face:
             "hue": signs.hue,
             "drafted": services.drafts.items,
             "circle_names": services.collections.circle_names,
+            "notifications": services.notifications,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
         }

@@ -21,7 +21,7 @@ from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name, go_to, own_addr
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
-from pknd.faces.web.news import feeds, home, inbox, watching
+from pknd.faces.web.news import feeds, home, inbox, notifications, watching
 from pknd.faces.web.pages import linked_texts, reading, remarks, sharing, shelf, sign_offs, trash, versions
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
@@ -74,6 +74,7 @@ def all_routes() -> list[web.RouteDef]:
         home,
         welcome,
         inbox,
+        notifications,
         asking,
         searching,
         reading,

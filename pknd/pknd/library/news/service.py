@@ -37,6 +37,7 @@ from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
 from pknd.library.news.events import as_it_is_now
 from pknd.library.news.gatherer import Gatherer, Watcher
+from pknd.library.news.mention_lines import line_in, line_in_page
 from pknd.library.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
@@ -71,8 +72,11 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import count_versions, distinct_versions
 from pknd.storage.store.sources.feeds import feed_of
 
+LineReader = Callable[[sqlite3.Connection, Unseen], NewsLine]
+
 _PATIENCE_SECONDS = 2.0
 """Longest time that a request for news waits for newly stored records to be checked."""
+_SHORT_COMMENT_CHARS = 120
 _GATHER_SECONDS = 0.5
 """Delay for reporting a burst of records as one update. A first sync with a peer arrives in batches."""
 
@@ -124,6 +128,17 @@ class NewsFeed:
             ]
 
         return await self._env.store.read(work)
+
+    def inbox_entries(self, db: sqlite3.Connection) -> list[Unseen]:
+        """List the same entries singly, without the cost of describing them."""
+        unread = self._unread.read(db, self._env.now())
+        told, _ = unread.told(limit=None, bundled=False, personal=True)
+        return [unread.by_seq[line.newest.seq] for line in told.lines]
+
+    def line_reader(self) -> LineReader:
+        """Make a function that describes an entry within a read of the store."""
+        view, holders, files = self._people.view, self._holders(), self._env.store.files
+        return lambda db, entry: _line(db, files, entry, 1, view, holders)
 
     async def unread(self, *, bundled: bool = True) -> int:
         """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
@@ -371,8 +386,12 @@ def _line(
     if one.since == 0:
         reason = NewsReason.PUBLISHED
     feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
+    mention_line = ""
     if one.piece.remark:
-        remark = told_remark(db, current_remark(db, held), about, view)
+        remark = told_remark(db, said := current_remark(db, held), about, view)
+        # A short comment is shown whole.
+        if is_mention and remark.comment and len(remark.comment.text) > _SHORT_COMMENT_CHARS:
+            mention_line = line_in(view, said, remark.comment.text)
         held = current_version(db, state.item) or heads[0]
     elif event:
         event, item = as_it_is_now(db, event, state)
@@ -381,6 +400,7 @@ def _line(
         # Versions arrive in any order, and the later ones only repeat the mention.
         writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
         held = next((v for v in heads if v.record.author == writer.record.author), writer)
+        mention_line = line_in_page(db, files, view, [v for v in heads if mentions(v, view.me)])
     line = NewsLine(
         reason,
         summary_of(db, held, view, holders),
@@ -398,6 +418,7 @@ def _line(
         seen=one.seen,
         watched=one.is_watched,
         since=_since(db, held, one.since),
+        mention_line=mention_line,
     )
     if event:
         who = one.piece.author

@@ -64,6 +64,10 @@ class Mailbox:
     def team(self) -> Team | None:
         return self._around.people.view.teams.get(self.saved.circle or "")
 
+    @property
+    def is_reading(self) -> bool:
+        return self._lock.locked() and self.problem is None
+
     def carries(self, circle: str | None) -> bool:
         return any(one.id == circle for one in self.teams)
 

@@ -101,6 +101,7 @@ class Config:
     rank_half_life: float
     backup_folder: str | None
     web: bool
+    notifications: bool | None
     outer_address: str | None
     feed_hours: float
     feed_days: float
@@ -337,6 +338,15 @@ SETTINGS: dict[str, SettingRule] = {
         "Serve the web interface whenever the daemon runs. Left at its default, pkn does so once "
         "you have opened it.",
         needs_restart=True,
+    ),
+    "notifications": SettingRule(
+        _switch,
+        "false",
+        "true or false",
+        "notifications = true",
+        "Show this computer's notifications for mentions, replies, requests to read and the rest of your "
+        "inbox. Left at its default, the browser asks you.",
+        open_ended=True,
     ),
     "outer_address": SettingRule(
         _origin,

@@ -6,7 +6,6 @@ from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.values import value_class
 
@@ -19,40 +18,6 @@ AUDIENCES = ("private", "trusted", "public")
 """Any other audience is a circle or a person."""
 STRANGER = 3
 """How far a person is from the user: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
-
-
-@value_class
-class Entry:
-    """`act` stands between a person's name and the title, which leads to `address`."""
-
-    act: str
-    address: str
-    quote: str
-
-
-def entry(line: NewsLine) -> Entry:
-    address, said = f"/items/{line.item.item}", line.comment
-    if line.since is not None:
-        address += f"/changes?since={line.since}"
-    quote = "" if line.remark == "rating" else line.plain_quote
-    is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
-    return Entry(
-        _act(line), f"{address}?comment={said.id}#c-{said.id}" if said and is_in_thread else address, quote
-    )
-
-
-def _act(line: NewsLine) -> str:
-    if line.event:
-        return line.event_words[0]
-    if line.mention:
-        return "mentioned you in"
-    if line.remark:
-        return REMARK_ACTS.get(line.remark, "commented on")
-    if line.reason is NewsReason.VERSION or line.changed:
-        return "changed"
-    if line.reason is NewsReason.CUTTING:
-        return "made a copy:"
-    return "asks" if line.item.kind == "question" else "wrote"
 
 
 @value_class

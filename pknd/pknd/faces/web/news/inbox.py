@@ -7,14 +7,11 @@ import json
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from pkn_protocol.control.news import MOST_LINES, NewsLine
-from pkn_protocol.control.sign_offs import ReadRequest
+from pkn_protocol.control.news import MOST_LINES, News
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.common.words import entry
 from pknd.faces.web.face import COOKIE, FACE, IN_PLACE, UNREAD, digest, number
 
-_LINES, _NOTICES = 50, 20
-_NOTICE_CHARS = 200
+_LINES = 50
 
 
 def routes() -> list[web.RouteDef]:
@@ -70,54 +67,29 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
         earlier=await feed.news(limit=shown, bundled=not every, seen=True),
         every=every,
         to_read=news.to_read,
-        digest=digest((news.upto, news.total, news.to_read)),
+        digest=_digest(news),
     )
 
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
         news = await request.app[FACE].services.news.news(limit=MOST_LINES, bundled=True)
-        return digest((news.upto, news.total, news.to_read))
+        return _digest(news)
 
     return await send_changes(request, current)
 
 
 async def _unread(request: web.Request) -> web.StreamResponse:
-    """Send the count and the words for notifications, after every change of the store."""
+    """Send the count after every change of the store."""
     face = request.app[FACE]
 
     async def current() -> str:
         state = {"revision": face.revision(), "stamp": face.services.collections.stamp()}
-        unread = await face.services.news.unread()
-        lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
-        to_read = await face.services.news.to_read()
-        notices = [_request_notice(one) for one in to_read[:_NOTICES] if one.shut_out or not one.asker.own]
-        notices += map(_notice, lines)
-        unread += len(to_read)
-        return json.dumps({**state, "unread": unread, "notices": notices})
+        return json.dumps({**state, "unread": await _count(request)})
 
     return await send_changes(request, current)
 
 
-def _request_notice(one: ReadRequest) -> dict[str, str]:
-    act = "reminds" if one.reminded else "asks"
-    title = f"{one.asker.author_name} {act} you to read" if not one.shut_out else "A new member cannot open"
-    return {
-        "tag": digest((one.id, one.reminded, one.shut_out)),
-        "title": f"{title} {one.title}",
-        "body": one.note[:_NOTICE_CHARS],
-        "address": f"/items/{one.item}" + ("/signed" if one.shut_out else ""),
-    }
-
-
-def _notice(line: NewsLine) -> dict[str, str]:
-    told, by = entry(line), line.comment or line.item
-    who = line.by or by
-    name = f"“{who.author_name}”" if who.author_claimed else who.author_name
-    return {
-        # A line that grows, as during an import, stays one notification.
-        "tag": digest((by.id if line.count == 1 else (who.author, line.reason, line.mention), line.event)),
-        "title": f"{name} {told.act} {line.item.title}",
-        "body": line.event_words[1] if line.event else told.quote[:_NOTICE_CHARS],
-        "address": told.address if line.count == 1 else "/inbox",
-    }
+def _digest(news: News) -> str:
+    # The text of a page may arrive after its entry, or lose words.
+    return digest((news.upto, news.total, news.to_read, [line.mention_line for line in news.lines]))

@@ -10,7 +10,7 @@ import re
 from urllib.parse import urlsplit
 
 _READ = (
-    *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{path:.+}"),
+    *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),

@@ -1,11 +1,8 @@
-// The unread count in menu and tab, the browser's notifications, and the event that a view may be out of date.
+// The unread count in menu and tab, and the event that a view may be out of date.
 // Browsers open six connections to a host. So one tab listens to the daemon, and tells the others.
-import { onView } from "./workplace/view.js";
+import "./notifications.js";
 
-const MOST_AT_ONCE = 3;
-const MOST_REMEMBERED = 200;
 const tabs = new BroadcastChannel("changes");
-const wanted = () => window.Notification?.permission === "granted" && localStorage.getItem("notify") === "on";
 let latest = null;
 
 function show(state) {
@@ -26,23 +23,12 @@ function show(state) {
   document.dispatchEvent(new CustomEvent("pkn:changed", { detail: run === shownRun ? state.stamp : null }));
 }
 
-function notify(notices) {
-  // The tags outlive this tab, so that the next one to listen repeats nothing.
-  const known = notices.length ? (localStorage.getItem("notified") ?? "").split(" ") : [];
-  const fresh = notices.filter((one) => !known.includes(one.tag));
-  localStorage.setItem("notified", [...fresh.map((one) => one.tag), ...known].slice(0, MOST_REMEMBERED).join(" "));
-  for (const { title, body, tag, address } of wanted() ? fresh.slice(0, MOST_AT_ONCE) : []) {
-    new Notification(title, { body, tag, icon: "/static/icon.svg" }).onclick = () => open(address);
-  }
-}
-
 function listen() {
   const events = new EventSource("/inbox/unread");
   events.onmessage = ({ data }) => {
-    const { notices, ...state } = JSON.parse(data);
+    const state = JSON.parse(data);
     tabs.postMessage(state);
     show(state);
-    notify(notices);
   };
   return events;
 }
@@ -69,24 +55,4 @@ document.addEventListener("DOMContentLoaded", () => {
     document.addEventListener("visibilitychange", whileShown);
     whileShown();
   }
-});
-
-onView(() => {
-  const choice = document.querySelector("#notifications");
-  if (!(choice && window.Notification)) return;
-  const button = choice.querySelector("button");
-  const say = () => {
-    button.textContent = wanted() ? "Turn off notifications" : "Turn on notifications";
-    choice.querySelector("[role=status]").textContent =
-      Notification.permission === "denied"
-        ? "This browser blocks notifications. Allow them in its settings for this page."
-        : `This browser ${wanted() ? "tells" : "can tell"} you of new entries for you, while a tab of pkn is open.`;
-  };
-  button.addEventListener("click", async () => {
-    const on = !wanted() && (await Notification.requestPermission()) === "granted";
-    localStorage.setItem("notify", on ? "on" : "off");
-    say();
-  });
-  say();
-  choice.hidden = false;
 });

@@ -1,0 +1,38 @@
+"""What each system's notifications provide."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+
+ANSWER_SECONDS = 5.0
+"""A service that takes longer counts as hanging."""
+
+
+class Notifier(ABC):
+    """Methods run on the event loop, end within a few times `ANSWER_SECONDS`, and raise OSError."""
+
+    @abstractmethod
+    async def connect(self) -> None:
+        """Make sure that the desktop takes notifications now. This precedes each `show`."""
+
+    @abstractmethod
+    async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
+        """Show two lines of plain text. After TimeoutError they may still appear."""
+
+    async def open_address(self, address: str) -> None:
+        """Open an address in the user's browser."""
+        # Some browsers keep their caller waiting until their last window closes.
+        threading.Thread(target=_run_browser, args=(address,), daemon=True).start()
+
+    async def close(self) -> None:
+        """Leave the desktop, until the next `connect`."""
+
+
+def _run_browser(address: str) -> None:
+    nothing = subprocess.DEVNULL
+    command = (sys.executable, "-I", "-m", "webbrowser", "-t", address)
+    subprocess.call(command, stdin=nothing, stdout=nothing, stderr=nothing, start_new_session=True)

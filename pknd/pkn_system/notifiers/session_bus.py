@@ -1,0 +1,125 @@
+"""Linux: the Desktop Notifications Specification, on the session bus."""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import os
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from urllib.parse import quote
+
+from cachetools import FIFOCache
+from jeepney import DBusAddress, DBusErrorResponse, HeaderFields, MatchRule, Message, new_method_call
+from jeepney.bus_messages import message_bus
+from jeepney.io.asyncio import DBusRouter, open_dbus_connection
+from jeepney.io.common import RouterClosed
+from jeepney.wrappers import unwrap_msg
+
+from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
+
+_NAME = "org.freedesktop.Notifications"
+_SERVICE = DBusAddress("/org/freedesktop/Notifications", _NAME, _NAME)
+_PORTAL = DBusAddress(
+    "/org/freedesktop/portal/desktop", "org.freedesktop.portal.Desktop", "org.freedesktop.portal.OpenURI"
+)
+_CLICKS = MatchRule(type="signal", interface=_NAME, member="ActionInvoked")
+_MOST_CLICKABLE = 100
+"""Desktops keep fewer notifications of one program."""
+
+
+class BusNotifier(Notifier):
+    def __init__(self) -> None:
+        self._router: DBusRouter | None = None
+        self._opened = AsyncExitStack()
+        self._capabilities: list[str] = []
+        self._on_click: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MOST_CLICKABLE)
+        """By service and number, since a restarted service counts from 1 again."""
+
+    async def connect(self) -> None:
+        try:
+            await self._call(message_bus.GetId(), "s")
+        except OSError:
+            await self.close()
+            await self._open()
+        [self._capabilities] = (await self._call(new_method_call(_SERVICE, "GetCapabilities"), "as")).body
+
+    async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
+        # Only the body can have markup.
+        text = html.escape(body, quote=False) if "body-markup" in self._capabilities else body
+        actions = ["default", "Open"] if "actions" in self._capabilities else []
+        values = ("pkn", 0, "pkn", title, text, actions, {"desktop-entry": ("s", "pkn")}, -1)
+        reply = await self._call(new_method_call(_SERVICE, "Notify", "susssasa{sv}i", values), "u")
+        self._on_click[_notification_of(reply)] = on_click
+
+    async def open_address(self, address: str) -> None:
+        # A service of systemd may not know the display, and a browser that it starts would end with it.
+        if "INVOCATION_ID" in os.environ and "BROWSER" not in os.environ:
+            with suppress(OSError):  # this desktop has no portal
+                await self._call(new_method_call(_PORTAL, "OpenURI", "ssa{sv}", ("", address, {})), "o")
+                return
+        await super().open_address(address)
+
+    async def close(self) -> None:
+        self._router = None
+        self._on_click.clear()
+        with suppress(OSError):  # the bus has ended first
+            async with _bounded():
+                await self._opened.aclose()
+
+    async def _open(self) -> None:
+        async with _bounded():
+            connection = await self._opened.enter_async_context(await open_dbus_connection(_bus_address()))
+        self._router = router = await self._opened.enter_async_context(DBusRouter(connection))
+        clicks = self._opened.enter_context(router.filter(_CLICKS, bufsize=_MOST_CLICKABLE))
+        self._opened.callback(asyncio.create_task(self._follow(clicks)).cancel)
+        await self._call(message_bus.AddMatch(_CLICKS), "")
+
+    async def _follow(self, clicks: asyncio.Queue[Message]) -> None:
+        while True:
+            click = await clicks.get()
+            if _signature(click) == "us" and (on_click := self._on_click.pop(_notification_of(click), None)):
+                on_click()
+
+    async def _call(self, message: Message, signature: str) -> Message:
+        if self._router is None:
+            raise ConnectionError("the session bus is not connected")
+        async with _bounded():
+            reply = await self._router.send_and_get_reply(message)
+            unwrap_msg(reply)
+        if _signature(reply) != signature:
+            raise OSError("the notification service gave an answer of the wrong type")
+        return reply
+
+
+@asynccontextmanager
+async def _bounded() -> AsyncIterator[None]:
+    """Limit the time, and raise jeepney's errors as OSError."""
+    try:
+        async with asyncio.timeout(ANSWER_SECONDS):
+            yield
+    except (
+        DBusErrorResponse,
+        RouterClosed,
+        EOFError,
+        ValueError,
+        RuntimeError,
+        asyncio.InvalidStateError,
+    ) as error:
+        raise OSError(f"session bus: {error}") from error
+
+
+def _bus_address() -> str:
+    if address := os.environ.get("DBUS_SESSION_BUS_ADDRESS"):
+        return address
+    if folder := os.environ.get("XDG_RUNTIME_DIR"):
+        return f"unix:path={quote(folder)}/bus"
+    raise ConnectionError("there is no session bus")
+
+
+def _signature(message: Message) -> str:
+    return str(message.header.fields.get(HeaderFields.signature, ""))
+
+
+def _notification_of(message: Message) -> tuple[str, int]:
+    return message.header.fields.get(HeaderFields.sender), message.body[0]

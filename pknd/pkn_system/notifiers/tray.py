@@ -1,0 +1,113 @@
+"""Windows: the balloons of an icon in the taskbar, which Windows 10 and newer show as notifications."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import threading
+import webbrowser
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+assert sys.platform == "win32"
+
+import pywintypes
+import win32con
+import win32gui
+
+from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
+from pkn_system.windows.errors import os_errors
+
+_gui: Any = win32gui
+"""Its stubs refuse the tuples and tables that it takes."""
+_FROM_ICON = win32con.WM_APP
+_BALLOON_CLICK = win32con.WM_USER + 5
+"""NIN_BALLOONUSERCLICK."""
+_TITLE_UNITS, _BODY_UNITS = 63, 255
+"""The room in NOTIFYICONDATA, in units of UTF-16."""
+_SHOWN_MS = 30_000
+
+
+class TrayNotifier(Notifier):
+    """The icon appears with the first notification. A click on either opens the latest."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._window: Future[int] | None = None
+        self._picture = 0
+        self._on_click: Callable[[], object] = lambda: None
+
+    async def connect(self) -> None:
+        if self._window is None or (self._window.done() and self._window.exception()):
+            self._window = Future()
+            threading.Thread(target=self._run_window, args=(self._window,), daemon=True).start()
+        async with asyncio.timeout(ANSWER_SECONDS):
+            await asyncio.shield(asyncio.wrap_future(self._window))
+        with os_errors():
+            if not _gui.FindWindow("Shell_TrayWnd", None):
+                raise OSError("this session has no taskbar")
+
+    async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
+        assert self._window is not None
+        self._on_click = on_click
+        async with asyncio.timeout(ANSWER_SECONDS):
+            await asyncio.to_thread(self._show, self._window.result(), title, body)
+
+    async def open_address(self, address: str) -> None:
+        # A child process would flash a console.
+        threading.Thread(target=webbrowser.open, args=(address,), daemon=True).start()
+
+    async def close(self) -> None:
+        window, self._window = self._window, None
+        if window is not None and window.done() and not window.exception():
+            with suppress(pywintypes.error):  # there is no icon yet
+                await asyncio.to_thread(_gui.Shell_NotifyIcon, _gui.NIM_DELETE, (window.result(), 0))
+            with suppress(pywintypes.error):  # the session has ended
+                _gui.PostMessage(window.result(), win32con.WM_QUIT, 0, 0)
+
+    @os_errors()
+    def _show(self, window: int, title: str, body: str) -> None:
+        flags = _gui.NIF_ICON | _gui.NIF_MESSAGE | _gui.NIF_TIP
+        icon = (_FROM_ICON, self._picture, "pkn")
+        # Each time, since a restarted Explorer has forgotten the icon.
+        with suppress(pywintypes.error):  # it is still there
+            _gui.Shell_NotifyIcon(_gui.NIM_ADD, (window, 0, flags, *icon))
+        # A balloon without a body is not shown.
+        balloon = (_clipped(body or " ", _BODY_UNITS), _SHOWN_MS, _clipped(title, _TITLE_UNITS))
+        _gui.Shell_NotifyIcon(_gui.NIM_MODIFY, (window, 0, flags | _gui.NIF_INFO, *icon, *balloon))
+
+    def _run_window(self, made: Future[int]) -> None:
+        """Make the hidden window that gets the icon's clicks. It ends with this thread."""
+        try:
+            with os_errors():
+                self._picture = _load_picture()
+                window = _gui.CreateWindow("STATIC", f"pkn {os.getpid()}", 0, 0, 0, 0, 0, 0, 0, 0, None)
+                _gui.SetWindowLong(window, win32con.GWL_WNDPROC, {_FROM_ICON: self._on_message})
+        except OSError as error:
+            made.set_exception(error)
+        else:
+            made.set_result(window)
+            _gui.PumpMessages()
+
+    def _on_message(self, window: int, message: int, icon: int, event: int) -> int:
+        if event in (_BALLOON_CLICK, win32con.WM_LBUTTONDOWN):
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._on_click)
+        return 0
+
+
+def _load_picture() -> int:
+    file, flags = Path(sys.prefix, "pkn.ico"), win32con.LR_LOADFROMFILE | win32con.LR_DEFAULTSIZE
+    try:
+        return int(_gui.LoadImage(0, str(file), win32con.IMAGE_ICON, 0, 0, flags))
+    except pywintypes.error:
+        return int(_gui.LoadIcon(0, win32con.IDI_INFORMATION))
+
+
+def _clipped(text: str, units: int) -> str:
+    data = text.encode("utf-16-le")
+    return text if len(data) <= 2 * units else data[: 2 * units - 2].decode("utf-16-le", "ignore") + "…"

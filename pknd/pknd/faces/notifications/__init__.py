@@ -1,0 +1,1 @@
+"""Notifications of the inbox, by the system or by a browser."""

@@ -1,0 +1,162 @@
+"""When and where a notification shows. The rest of this package loads once the user has agreed.
+
+This computer is one screen: the system notifies there, or else one browser. Each phone is another screen.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from pkn_system import system
+from pknd.base import log
+from pknd.base.tasks import Tasks, kept_up
+from pknd.base.wakeup import Wakeup
+from pknd.library.news.service import NewsFeed
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+
+if TYPE_CHECKING:
+    from pkn_system.notifiers.interface import Notifier
+    from pknd.faces.notifications.wording import Notification
+
+Show = Callable[["Notification"], Awaitable[bool]]
+"""Shows a notification, and returns whether it could."""
+
+QUIET_SECONDS = 3.0
+"""A burst has ended when nothing arrives for so long."""
+PAUSE_SECONDS = 15.0
+"""Between two notifications. Also the time in which peers connect after a start or a sleep."""
+LOOK_SECONDS = 60.0
+"""Between two looks at the date, and for a missing service. A long timer would stand still during sleep."""
+_BURST_SECONDS, _CATCH_UP_SECONDS = 30.0, 300.0
+"""The longest that steady arrivals, and an unfinished sync, hold a notification back."""
+_CAUSES = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
+
+
+class Notifications:
+    """`sign_in` returns an address that admits a browser to a view."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        news: NewsFeed,
+        *,
+        is_catching_up: Callable[[], bool],
+        sign_in: Callable[[str], Awaitable[str]],
+    ) -> None:
+        self._env, self._config, self._people, self._news = env, config, people, news
+        self._is_catching_up, self._sign_in = is_catching_up, sign_in
+        self._wakeup = env.store.changes.wakeup(*_CAUSES)
+        self._browsers: list[Show] = []
+        self._notifier: Notifier | None = None
+        self._turn = asyncio.Lock()
+        self._clicks = Tasks()
+        self._problem = ""
+
+    @property
+    def is_on(self) -> bool:
+        return bool(self._config.config.notifications)
+
+    @property
+    def should_ask(self) -> bool:
+        """The user has not answered yet, and knows somebody who could write to them."""
+        return self._config.config.notifications is None and len(self._people.view.neighbours) > 1
+
+    async def run(self) -> None:
+        while True:
+            while not self._is_wanted():
+                await self._wakeup.wait()
+            try:
+                await self._serve("computer", self._show_here, self._wakeup, self._is_wanted)
+            finally:
+                await self._clicks.stop()
+                if self._notifier is not None:
+                    await self._notifier.close()
+
+    async def serve_browser(self, show: Show) -> None:
+        """Let a browser of this computer stand in for the system, until the caller is cancelled."""
+        self._browsers.append(show)
+        self._wakeup.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            self._browsers.remove(show)
+
+    async def serve_phone(self, name: str, show: Show) -> None:
+        """Notify on a phone, until the caller is cancelled."""
+        await self._serve(name, show, self._env.store.changes.wakeup(*_CAUSES), lambda: True)
+
+    async def reaches_system(self) -> bool:
+        """Tell whether the user has agreed, and the system takes notifications now."""
+        if not self.is_on:
+            return False
+        async with self._turn:
+            self._notifier = self._notifier or system.notifier()
+            try:
+                await self._notifier.connect()
+            except OSError as error:
+                self._log(error)
+                return False
+        return True
+
+    def _is_wanted(self) -> bool:
+        # A browser listens only if the user has agreed there.
+        answer = self._config.config.notifications
+        return bool(self._browsers) if answer is None else answer
+
+    async def _serve(self, screen: str, show: Show, wakeup: Wakeup, is_wanted: Callable[[], bool]) -> None:
+        from pknd.faces.notifications.backlog import Backlog
+
+        backlog, is_woken = Backlog(self._env, self._people, self._news, screen), False
+        while is_wanted():
+            if await backlog.pending():
+                await asyncio.sleep(0 if is_woken else PAUSE_SECONDS)
+                await self._wait_for_quiet()
+                # The user may have read, signed or switched off meanwhile.
+                if is_wanted() and (pending := await backlog.pending()) and await show(pending.notification):
+                    # With a full disk only the write is repeated, and not the notification.
+                    await kept_up("notified", partial(backlog.mark_shown, pending), pause=LOOK_SECONDS)
+                    await asyncio.sleep(PAUSE_SECONDS)
+            is_woken = await wakeup.wait(LOOK_SECONDS, gather=1)
+
+    async def _wait_for_quiet(self) -> None:
+        began = self._env.monotonic()
+        arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS)
+        while True:
+            has_more = await arrivals.wait(0, gather=QUIET_SECONDS)
+            limit = _CATCH_UP_SECONDS if self._is_catching_up() else _BURST_SECONDS if has_more else 0
+            if self._env.monotonic() - began >= limit:
+                return
+
+    async def _show_here(self, notification: Notification) -> bool:
+        if await self.reaches_system() and (notifier := self._notifier):
+
+            async def open_view() -> None:
+                await notifier.open_address(await self._sign_in(notification.address))
+
+            try:
+                await notifier.show(
+                    notification.title, notification.body, lambda: self._clicks.begin(open_view())
+                )
+            except OSError as error:
+                self._log(error)
+                if isinstance(error, TimeoutError):
+                    # The service has it, and may still show it.
+                    return True
+            else:
+                self._problem = ""
+                log.event("notification.shown")
+                return True
+        return bool(self._browsers) and await self._browsers[-1](notification)
+
+    def _log(self, error: OSError) -> None:
+        if (problem := str(error) or "the service does not answer") != self._problem:
+            self._problem = problem
+            log.event("notification.unavailable", error=problem)

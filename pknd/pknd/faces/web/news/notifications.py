@@ -1,0 +1,53 @@
+"""The switch for notifications, and the stream to a browser that shows them in place of the system."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from aiohttp import web
+
+from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, field, go_to, own_address
+
+if TYPE_CHECKING:
+    from pknd.faces.notifications.wording import Notification
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/notifications", _switch),
+        web.get("/notifications/system", _system),
+        web.get("/notifications/events", _events),
+    ]
+
+
+async def _switch(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    await face.services.config.set("notifications", field(fields, "notifications"))
+    return go_to(own_address(field(fields, "back")) or "/machine#notifications")
+
+
+async def _system(request: web.Request) -> web.StreamResponse:
+    """Tell whether the system notifies. A script asks, so that no view waits for a service that hangs."""
+    return web.json_response(await request.app[FACE].services.notifications.reaches_system())
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    notifications = request.app[FACE].services.notifications
+    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+    await response.prepare(request)
+
+    async def show(notification: Notification) -> bool:
+        data = {"title": notification.title, "body": notification.body, "address": notification.address}
+        try:
+            await response.write(f"data: {json.dumps(data)}\n\n".encode())
+        except ConnectionError:
+            return False
+        return True
+
+    if ON_PHONE in request.app:
+        await notifications.serve_phone(digest(request[COOKIE]), show)
+    else:
+        await notifications.serve_browser(show)
+    return response
