@@ -125,6 +125,7 @@ class Daemon:
             device_invitations=network.device_invitations,
             invitations=network.invitations,
             joins=network.joins,
+            newer_releases=faces.newer_releases,
             peers=network.directory,
             config=self.social.settings,
             log=LogHistory(),

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import html
+import json
 import os
 import re
 import subprocess
 import tempfile
-from collections.abc import Iterator
-from contextlib import ExitStack
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
+from aiohttp import ClientTimeout
 
 from tests.support.harness import WAIT_SECONDS, wait_for
+from tests.support.inside import Inside
+from tests.support.page import browser_of
 
 # It names no folder of services, so the bus starts nothing of the real desktop.
 _BUS = """<busconfig><type>session</type><listen>{address}</listen><policy context="default">
@@ -118,3 +123,23 @@ def desktop(monkeypatch: pytest.MonkeyPatch) -> Iterator[Desktop]:
         for name, value in made.environment.items():
             monkeypatch.setenv(name, value)
         yield made
+
+
+@asynccontextmanager
+async def listening_tab(person: Inside) -> AsyncIterator[list[dict[str, str]]]:
+    """Listen as a browser does in which notifications are allowed, and collect what it would show."""
+    shown: list[dict[str, str]] = []
+
+    async def collect() -> None:
+        while event := await stream.content.readuntil(b"\n\n"):
+            shown.append(json.loads(event.removeprefix(b"data: ")))
+
+    async with (
+        browser_of(person.daemon) as browser,
+        browser.session.get(f"{browser.address}/notifications/events", timeout=ClientTimeout()) as stream,
+    ):
+        task = asyncio.create_task(collect())
+        try:
+            yield shown
+        finally:
+            task.cancel()

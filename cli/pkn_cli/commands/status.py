@@ -18,7 +18,7 @@ from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
 from pkn_cli.service.manager import installed
-from pkn_protocol.control.status import STATUS, NightlyBackup, Recovered
+from pkn_protocol.control.status import NEWER_RELEASE, STATUS, NightlyBackup, Recovered
 
 _WEEK_SECONDS = 7 * 86_400
 
@@ -83,6 +83,8 @@ def status(app: App, review: bool, yes: bool) -> None:
         app.advise(f"{alert.code}: {alert.text}")
         if alert.next:
             app.say(f"  → {harmless(alert.next)}")
+        elif alert.code == NEWER_RELEASE:
+            app.say(f"  to hide this: {typed('config set skip_releases NUMBER')}")
     if about.author_secret_on_disk and about.recovered is None and _is_due(app.home, "recovery-words"):
         app.say()
         app.advise(

@@ -71,6 +71,7 @@ from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.identity import Identity
+from pknd.social.people.newer_releases import NewerReleases
 from pknd.social.people.service import People
 
 
@@ -237,6 +238,7 @@ class Services:
     invitations: InvitationDesk
     joins: Joins
     mailboxes: MailboxDesk
+    newer_releases: NewerReleases
     peers: PeerDirectory
     config: UserSettings
     log: LogHistory

@@ -15,6 +15,7 @@ from pknd.faces.web.interface import WebInterface
 from pknd.library.deleting.missed_edits import missed_edit_alerts
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
+from pknd.social.people.newer_releases import NewerReleases
 from pknd.social.wiring import SocialWing
 from pknd.storage.store.sources.served_feeds import served_feeds
 from pknd.storage.wiring import StorageWing
@@ -42,6 +43,7 @@ class FacesWing:
             is_catching_up=lambda: not sync.is_caught_up() or network.mailboxes.is_reading(),
             sign_in=self.browser.open,
         )
+        self.newer_releases = NewerReleases(env.store, config, people)
         self.loops = {"notifications": self.notifications.run}
         self.report = report = StatusReport(
             env,
@@ -77,6 +79,7 @@ class FacesWing:
         report.add_check(network.discovery.alerts, slow=True)
         report.add_check(lambda: services().folders.alerts())
         report.add_check(network.port_mapper.alerts)
+        report.add_check(self.newer_releases.alerts)
 
     async def start(self) -> None:
         """Start the web interface if it was opened before, or if the settings or a feed need it."""

@@ -45,6 +45,10 @@ class NightlyBackup:
     problem: str | None = None
 
 
+NEWER_RELEASE = "newer-release"
+"""The code of the alert that a colleague or another own machine has a newer pkn."""
+
+
 @dataclass(frozen=True, slots=True)
 class Alert:
     """Something that needs the user's attention, for as long as it lasts.

@@ -15,7 +15,7 @@ __all__ = ["chromium", "whole_chromium"]
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
 WAIT_MS = WAIT_SECONDS * 1000
-# No test can see the desktop.
+# The daemon has no desktop here, so the browser stands in.
 NOTED = "Notification = class extends Notification { constructor(t, o) { super(t, o); raised(t) } }"
 
 
@@ -39,10 +39,11 @@ def test_eight_tabs_count_live_and_notify_once(whole_chromium: Browser, tmp_path
         for tab in tabs:
             expect(tab).to_have_title("(1) Inbox – pkn", timeout=WAIT_MS)
         tabs[0].close()
+        wait_for("the notification", lambda: page.title() and len(raised) == 2)
         assert "Anna mentioned you in The wind tunnel" in bruno.run("news", "--peek").stdout
         page.get_by_role("region", name="For you").get_by_role("link", name="The wind tunnel").click()
         expect(tabs[1]).to_have_title("Inbox – pkn", timeout=WAIT_MS)
-        assert raised == ["Anna mentioned you in The wind tunnel"]
+        assert raised == ["Notifications are on", "Anna mentioned you in The wind tunnel"]
         assert "mentioned you" in bruno.run("news", "--history").stdout
 
         page.get_by_role("button", name="Still true").click()

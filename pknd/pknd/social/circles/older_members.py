@@ -25,19 +25,19 @@ _OLDER_AGENTS = ("pkn/0.1.", "pkn/0.2.", "pkn/0.3.")
 
 def seen_older(db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]) -> set[AuthorId]:
     """Find the people who have a device that last connected with a release before 0.4."""
-    return {one for one, agent in _agents(db, view) if one in people and agent.startswith(_OLDER_AGENTS)}
+    return {one for one, agent in known_agents(db, view) if one in people and agent.startswith(_OLDER_AGENTS)}
 
 
 def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
     """List the members of the circle with this id who were last seen on an older release, or never seen."""
     members = view.members(circle)
-    unseen = members - {one for one, _ in _agents(db, view)} - {view.me}
+    unseen = members - {one for one, _ in known_agents(db, view)} - {view.me}
     return sorted(unseen | seen_older(db, view, members))
 
 
 def warn_of_undoing(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
     """Name the members whose pkn may know neither levels nor ended items."""
-    on_04 = {person for person, agent in _agents(db, view) if agent.startswith("pkn/0.4.")}
+    on_04 = {person for person, agent in known_agents(db, view) if agent.startswith("pkn/0.4.")}
     names = view.listed((on_04 & view.members(circle)).union(older_members(db, view, circle)))
     warning = "members with a pkn older than 0.5 can bring the text back by an edit or an upload"
     return [f"{warning}; that may be {names}"] if names else []
@@ -98,7 +98,7 @@ def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[A
     return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})
 
 
-def _agents(db: sqlite3.Connection, view: PeopleView) -> list[tuple[AuthorId, str]]:
+def known_agents(db: sqlite3.Connection, view: PeopleView) -> list[tuple[AuthorId, str]]:
     return [
         (one.author, one.version)
         for one in peers(db)

@@ -24,6 +24,7 @@ from pkn_protocol.search.rank import Weights
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
+from pknd.base.version import release_numbers
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
 from pknd.storage.config.rank import RANK_SETTINGS
 from pknd.storage.config.rule import SettingRule, number_within
@@ -108,6 +109,7 @@ class Config:
     meaning: str
     proxy: str
     intranet: tuple[str, ...] | None
+    skip_releases: tuple[str, ...] | None
     log_level: LogLevel
 
     @property
@@ -211,6 +213,13 @@ def _domains(text: str) -> tuple[str, ...]:
     if not domains or not all(re.fullmatch(r"[\w.-]+", domain) for domain in domains):
         raise ValueError
     return domains
+
+
+def _releases(text: str) -> tuple[str, ...]:
+    releases = tuple(text.replace(",", " ").split())
+    if not releases or not all(map(release_numbers, releases)):
+        raise ValueError
+    return releases
 
 
 def _size_from(least: int) -> Callable[[str], int]:
@@ -395,6 +404,14 @@ SETTINGS: dict[str, SettingRule] = {
         "domains with commas between them",
         'intranet = "firm.example, lab.example"',
         "Domains of your own servers. Their names may lead into your private network, also without https.",
+        open_ended=True,
+    ),
+    "skip_releases": SettingRule(
+        _releases,
+        "no releases",
+        "numbers of releases with commas between them",
+        'skip_releases = "1.2.0, 1.2.1"',
+        "Newer releases that pkn does not point out when a colleague has them.",
         open_ended=True,
     ),
     **RANK_SETTINGS,

@@ -237,6 +237,7 @@ def services(script: Script, home: Home) -> Services:
         query=every,
         discovering=every,
         news=every,
+        newer_releases=every,
         notifications=every,
         watching=every,
         feeds=every,

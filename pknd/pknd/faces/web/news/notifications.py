@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, field, go_to, own_address
+from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, field, go_to
 
 if TYPE_CHECKING:
     from pknd.faces.notifications.wording import Notification
@@ -25,7 +25,7 @@ async def _switch(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     await face.services.config.set("notifications", field(fields, "notifications"))
-    return go_to(own_address(field(fields, "back")) or "/machine#notifications")
+    return go_to("/machine#notifications")
 
 
 async def _system(request: web.Request) -> web.StreamResponse:

@@ -34,6 +34,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine", _change),
         web.post("/machine/login", _login),
         web.post("/machine/nightly", _nightly),
+        web.post("/machine/skip-release", _skip_release),
         web.get("/meaning", _meaning),
         web.post("/meaning", _change_meaning),
     ]
@@ -128,6 +129,13 @@ async def _nightly(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return await _show(request, trouble=error.message, typed={"backup_folder": folder})
     return go_to("/machine#backup")
+
+
+async def _skip_release(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    await face.services.newer_releases.dismiss()
+    return go_to("/" if field(fields, "back") == "/" else "/machine")
 
 
 async def _meaning(request: web.Request) -> web.StreamResponse:

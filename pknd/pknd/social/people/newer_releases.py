@@ -1,0 +1,53 @@
+"""Newer releases of pkn that the user's colleagues and own machines say they run. Nothing is fetched."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.status import NEWER_RELEASE, Alert
+from pkn_protocol.records.ids import AuthorId
+from pknd.base.version import VERSION, release_numbers
+from pknd.social.circles.older_members import known_agents
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.store.store import Store
+
+_MOST_SKIPPED = 100
+"""Keeps the file of settings short."""
+
+
+class NewerReleases:
+    def __init__(self, store: Store, config: ConfigFile, people: CurrentView) -> None:
+        self._store, self._config, self._people = store, config, people
+
+    async def alerts(self) -> list[Alert]:
+        found, view = await self._found(), self._people.view
+        if not (releases := found.keys() - set(self._config.config.skip_releases or ())):
+            return []
+        newest = max(releases, key=release_numbers)
+        if view.me in found[newest]:
+            holder, advice = "another computer of yours", "install it here in the same way"
+        else:
+            holder = min(view.name(person)[0] for person in found[newest])
+            advice = f"ask {holder} or your IT department where to get it, and install it over this one"
+        # Without `next`, since an older release is no fault.
+        return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]
+
+    async def dismiss(self) -> None:
+        """Skip exactly the releases known now, so that a false high number hides no real one."""
+        if releases := sorted(await self._found(), key=release_numbers):
+            await self._config.set("skip_releases", ", ".join(releases[-_MOST_SKIPPED:]))
+
+    async def _found(self) -> dict[str, set[AuthorId]]:
+        view = self._people.view
+        return await self._store.read(lambda db: _newer_releases(db, view))
+
+
+def _newer_releases(db: sqlite3.Connection, view: PeopleView) -> dict[str, set[AuthorId]]:
+    known, own = view.trusted.union({view.me}, *view.colleagues.values()), release_numbers(VERSION)
+    found: dict[str, set[AuthorId]] = {}
+    for person, agent in known_agents(db, view):
+        program, _, release = agent.partition("/")
+        if person in known and program == "pkn" and own and release_numbers(release) > own:
+            found.setdefault(release, set()).add(person)
+    return found

@@ -1,0 +1,105 @@
+"""What is notified of, and when. These daemons have no desktop, so a browser's stream shows it."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import CommentRequest, EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.sign_offs import AskRequest, SignRequest
+from pknd.faces.notifications.service import LOOK_SECONDS, PAUSE_SECONDS, QUIET_SECONDS
+from tests.support.notifications import listening_tab
+from tests.support.page import browser_of
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, change, page, wiki
+
+SOON = PAUSE_SECONDS + 3 * QUIET_SECONDS
+
+
+async def taken(shown, seconds=SOON):
+    await settle(seconds)
+    found, shown[:] = [(one["title"], one["body"]) for one in shown], []
+    return found
+
+
+async def test_a_mention_notifies_once_and_a_burst_is_one(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
+        library = anna.daemon.library
+        await page(anna, "# Not for him")
+        item = await page(anna, "# Plan\n\n- [ ] @Ben books the **tunnel**\n- [ ] Anna pays")
+        assert await taken(shown) == [("Anna mentioned you in Plan", "@Ben books the tunnel")]
+        await change(anna, item, "pays", "paid")
+        for number in range(5):
+            said = await library.remarks.comment(item, CommentRequest(f"@Ben {number}"))
+            await settle(1)
+        assert await taken(shown) == [("5 entries in your inbox", "Anna mentioned you in Plan")]
+        await library.items.edit(said.id, EditRequest(text="@Ben, corrected"))
+        assert await taken(shown) == []
+        asked = await ben.daemon.library.remarks.comment(item, CommentRequest("When?"))
+        await settle()
+        await library.remarks.comment(asked.id, CommentRequest("Monday"))
+        assert await taken(shown) == [("Anna answered you on Plan", "Monday")]
+        await ben.config.set("notifications", "false")
+        await library.remarks.comment(item, CommentRequest("@Ben?"))
+        assert await taken(shown) == []
+
+
+@pytest.mark.slow
+async def test_no_word_of_a_section_shows(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
+        library = anna.daemon.library
+        await anna.daemon.social.circles.new("board", CircleRequest(("Ben",), team=CIRCLE))
+        request = PublishRequest(text="# Layoffs\n\n@Ben decides", kind=Kind.PAGE, audience="board")
+        item = (await library.items.publish(request)).item
+        assert await taken(shown) == [("Anna mentioned you in a restricted page", "")]
+        await library.sign_offs.ask(item, AskRequest(note="Layoffs"))
+        assert await taken(shown) == [("Anna asks you to read a restricted page", "")]
+        for text in ("@Ben layoffs", "@Ben more layoffs"):
+            await library.remarks.comment(item, CommentRequest(text))
+        assert await taken(shown) == [("2 entries in your inbox", "Anna mentioned you in a restricted page")]
+
+
+@pytest.mark.slow
+async def test_dates_remind_once_across_sleep_and_restarts(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben):
+        due = datetime.fromtimestamp(ben.now() / 1000) + timedelta(days=5)
+
+        async def wake(days, hour):
+            ben.offset += int((due + timedelta(days=days)).replace(hour=hour).timestamp() * 1000) - ben.now()
+            return [title for title, _ in await taken(shown, LOOK_SECONDS + 2 * SOON)]
+
+        await ben.stop()
+        items = [await page(anna, f"# {title}") for title in ("Safety", "Signed")]
+        for item in items:
+            await anna.daemon.library.sign_offs.ask(item, AskRequest(due=due.date().isoformat()))
+        await page(anna, "# Plan\n\n@Ben")
+        await ben.start()
+        async with listening_tab(ben) as shown:
+            assert [title for title, _ in await taken(shown)] == ["3 entries in your inbox"]
+            await ben.daemon.library.sign_offs.sign(items[1], SignRequest())
+            await anna.stop()
+            assert await wake(-1, 4) == []
+            assert await wake(-1, 9) == ["Due tomorrow: read and sign Safety"]
+        await ben.stop()
+        await ben.start()
+        async with listening_tab(ben) as shown:
+            assert await wake(0, 9) == []
+            assert await wake(3, 9) == ["Overdue: read and sign Safety"]
+            assert await wake(4, 9) == []
+
+
+@pytest.mark.slow
+async def test_the_browser_asks_once_and_two_browsers_notify_once(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), browser_of(ben.daemon) as browser:
+        assert "Get notified?" in (await browser.get("/"))[1]
+        assert "Turn on notifications" in (await browser.send("/notifications", notifications="off"))[1]
+        assert "Get notified?" not in (await browser.get("/"))[1]
+        await ben.config.set("notifications", "true")
+        await page(anna, "# Plan\n\n@Ben")
+        await settle(SOON)
+        async with listening_tab(ben) as first, listening_tab(ben) as second:
+            await settle(SOON)
+            assert len(first + second) == 1
