@@ -17,6 +17,27 @@ pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
 WAIT_MS = WAIT_SECONDS * 1000
 # The daemon has no desktop here, so the browser stands in.
 NOTED = "Notification = class extends Notification { constructor(t, o) { super(t, o); raised(t) } }"
+AS_ANDROID = "Notification = class extends Notification { constructor() { throw new TypeError() } }"
+BY_WORKER = """async () => {
+    const [worker] = await navigator.serviceWorker.getRegistrations();
+    return (await worker.getNotifications()).map((one) => one.title);
+}"""
+
+
+def test_a_browser_like_androids_notifies_by_a_worker(whole_chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.connect(bruno)
+        trust_each_other(anna, bruno)
+        visit = Visit(whole_chromium, bruno, permissions=["notifications"])
+        visit.context.add_init_script(AS_ANDROID)
+        visit.page.goto(urljoin(visit.page.url, "/inbox"))
+        visit.page.get_by_role("button", name="Turn on notifications").click()
+        expect(visit.page.get_by_text("This browser tells you")).to_be_visible()
+        anna.publish("# Plan\n\nFirst.\n\n@Bruno books it.")
+        wait_for("the notification", lambda: "Anna mentioned you in Plan" in visit.page.evaluate(BY_WORKER))
+        assert "Plan: @Bruno books it." in bruno.run("news").stdout
+        visit.close()
 
 
 def test_eight_tabs_count_live_and_notify_once(whole_chromium: Browser, tmp_path: Path) -> None:

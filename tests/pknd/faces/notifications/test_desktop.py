@@ -8,7 +8,7 @@ import signal
 import aiohttp
 import pytest
 
-from pkn_protocol.control.items import CommentRequest
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_system.notifiers.apple_script import ScriptNotifier
 from pknd.faces.notifications import service
 from tests.support.inside import until

@@ -7,8 +7,9 @@ from datetime import datetime, timedelta
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.items import CommentRequest, EditRequest, PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
 from pknd.faces.notifications.service import LOOK_SECONDS, PAUSE_SECONDS, QUIET_SECONDS
 from tests.support.notifications import listening_tab
