@@ -1,7 +1,8 @@
 // The browser's notifications, for a phone and for a computer whose system shows none. The daemon decides what and when.
 import { onView } from "./workplace/view.js";
 
-const isAllowed = () => window.Notification?.permission === "granted" && localStorage.getItem("notify") === "on";
+const isAllowed = () =>
+  window.Notification?.permission === "granted" && localStorage.getItem("notify") === "on";
 const systemNotifies = async () => (await fetch("/notifications/system")).json();
 let listening = new AbortController();
 
@@ -59,7 +60,8 @@ function browserState() {
   if (!window.Notification || localStorage.getItem("notify") === "failed") {
     return "This browser cannot show notifications from this address. New entries wait in your inbox.";
   }
-  if (Notification.permission === "denied") return "This browser blocks notifications. Allow them in its settings.";
+  if (Notification.permission === "denied")
+    return "This browser blocks notifications. Allow them in its settings.";
   return `This browser ${isAllowed() ? "tells" : "can tell"} you of new entries while a tab of pkn is open.`;
 }
 
