@@ -5,10 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
+from tests.support.audience_changes import change_audience
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -40,9 +39,8 @@ async def test_the_line_is_the_one_that_means_the_user(tmp_path):
 async def test_the_line_follows_edits_erasures_and_rights(tmp_path, seen):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), browser_of(ben.daemon) as browser:
         library = anna.daemon.library
-        await anna.daemon.social.circles.new("board", CircleRequest(("Ben",), team=CIRCLE))
-        request = PublishRequest(text="# Pay\n\n@Ben gets a raise", kind=Kind.PAGE, audience="board")
-        items = [(await library.items.publish(request)).item, await page(anna, "# Door\n\n@Ben knows it")]
+        await anna.daemon.social.circles.new("board", CircleRequest(team=CIRCLE))
+        items = [await page(anna, "# Pay\n\n@Ben gets a raise"), await page(anna, "# Door\n\n@Ben knows it")]
         for item in items if seen else ():
             await ben.daemon.library.news.opened(item)
         await change(anna, items[1], "knows it", "knows qqsesame7 well")
@@ -50,8 +48,7 @@ async def test_the_line_follows_edits_erasures_and_rights(tmp_path, seen):
         assert "“@Ben knows qqsesame7 well”" in (await browser.get("/inbox"))[1]
         async for _ in library.items.retract_all(RetractRequest(words="qqsesame7", circle=CIRCLE)):
             pass
-        await anna.daemon.social.circles.remove("board", CircleRequest(("Ben",), yes=True))
-        found = await lines(ben, seen=seen)
-        print(found, "raise" in (await browser.get(f"/items/{items[0]}"))[1])
-        assert "qqsesame7" not in (await browser.get("/inbox"))[1]
-        assert "@Ben gets a raise" not in found
+        await change_audience(anna.daemon, items[0], "board")
+        assert set(await lines(ben, seen=seen)) == {"@Ben knows [erased] well"}
+        _, inbox = await browser.get("/inbox")
+        assert "qqsesame7" not in inbox and "a raise" not in inbox

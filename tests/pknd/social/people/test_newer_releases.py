@@ -8,9 +8,9 @@ import pytest
 
 from pkn_protocol.control.status import NEWER_RELEASE
 from pknd.base.version import release_numbers
-from tests.support.apart import Apart, awake
+from tests.support.apart import Apart, awake, visit
 from tests.support.inside import Inside
-from tests.support.machines import another_machine, befriend, meet
+from tests.support.machines import another_machine, befriend, join, meet
 from tests.support.page import anna, browser
 from tests.support.settling import settle
 
@@ -49,6 +49,7 @@ async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, ann
             assert await told(anna) == ["Ben has pkn 999.0.0"]
     assert "Ben has pkn 999.0.0" in (await browser.get("/"))[1]
     assert "999.0.0" not in (await browser.send("/machine/skip-release", back="/"))[1]
+    await join(laptop, anna)
     with patch("pknd.network.wiring.AGENT", "pkn/99.0.0"):
         async with laptop.running():
             await meet(anna, laptop)
@@ -58,6 +59,7 @@ async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, ann
 @pytest.mark.slow
 async def test_a_team_learns_it_through_its_mailbox(tmp_path):
     admin, bruno = await Apart(tmp_path, "Anna", "Bruno").found()
+    await visit(admin, bruno, admin)
     with patch("pknd.network.mailbox.rounds.AGENT", "pkn/99.0.0"):
         async with awake(bruno):
             assert await told(bruno) == []

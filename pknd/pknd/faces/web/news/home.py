@@ -11,6 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.status import NEWER_RELEASE
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
@@ -69,7 +70,11 @@ async def _home(request: web.Request) -> web.StreamResponse:
         notes=sum(one.items for one in near.people),
         # They name paths and addresses, and are mended on the computer.
         problems=() if on_phone else services.problems(),
-        alerts=() if on_phone else [one for one in await services.status.alerts() if in_words(one.next)],
+        alerts=()
+        if on_phone
+        else [
+            one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
+        ],
         strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
         colleagues_online=any(one.online and one.circles for one in near.people),
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
