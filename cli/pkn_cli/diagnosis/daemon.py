@@ -9,11 +9,11 @@ from pathlib import Path
 
 from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
-from pkn_cli.diagnosis.machine import opening
 from pkn_cli.output.amounts import count, span
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import Status
 from pkn_system import system
+from pkn_system.firewall import opening
 
 
 def state(status: Status) -> Iterator[Finding]:

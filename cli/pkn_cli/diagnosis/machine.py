@@ -87,21 +87,3 @@ def editor() -> Finding:
     why = note.read_text("utf-8") if note.is_file() else "`make editor` has not run in this checkout"
     # No fault, since all else works: scripts read the exit status.
     return Finding("editor", f"Markdown only, because {why}; installing pkn again adds the visual one")
-
-
-def opening(firewall: str, port: int) -> str:
-    """Return how to let peers in."""
-    if firewall == "ufw":
-        return f"sudo ufw allow {port}/tcp && sudo ufw allow 5353/udp"
-    if firewall == "firewalld":
-        rule = f"--add-service=mdns --add-port={port}/tcp"
-        return f"sudo firewall-cmd --permanent {rule} && sudo firewall-cmd --reload"
-    if firewall == "Windows":
-        # A venv's python.exe only starts the real one. An answer without an administrator left a block rule.
-        program = f'program="{Path(getattr(sys, "_base_executable", sys.executable)).resolve()}"'
-        return (
-            f"an administrator types in cmd.exe: netsh advfirewall firewall delete rule name=all {program} & "
-            "netsh advfirewall firewall add rule name=pkn dir=in action=allow "
-            f"profile=private,domain {program}"
-        )
-    return "allow incoming connections for Python in System Settings, Network, Firewall"

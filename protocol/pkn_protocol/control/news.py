@@ -55,7 +55,7 @@ EVENT_WORDS = {
     PARTLY_ERASED: ("erased versions or comments of", ""),
     LATE: (
         "wrote a version of",
-        "It missed an erasure, and may have the erased words.",
+        "It missed an erasure, and may have the erased words. Ask them to check it, or erase these again.",
     ),
     OWN_LATE: (
         "had erased words in",

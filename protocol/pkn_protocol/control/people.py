@@ -99,7 +99,7 @@ class Person:
     read what they publish to trusted people, at one time at least.
     `circles` names the circles that they share with the user, and `member_name` is their name there.
     `former_circles` names the user's circles that they are no longer in. `items` counts those that they
-    began, without attachments.
+    began, without attachments. `met_in` names the circles that the user shared with them, and is out of.
     """
 
     id: str
@@ -120,6 +120,7 @@ class Person:
     circles: tuple[str, ...] = ()
     member_name: str | None = None
     former_circles: tuple[str, ...] = ()
+    met_in: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

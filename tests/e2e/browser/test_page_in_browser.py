@@ -81,6 +81,7 @@ def test_a_page_is_read_and_printed(
 
             page.evaluate("() => { window.print = () => document.title = 'printed'; }")
             page.get_by_label("More", exact=True).click()
+            page.get_by_text("Copy or print").click()
             page.get_by_role("button", name="Print").click()
             expect(page).to_have_title("printed")
             page.emulate_media(media="print")

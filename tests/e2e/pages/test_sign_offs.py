@@ -225,8 +225,10 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
         home = reader.url
         asker.goto(f"{asker.url}items/{item}")
         asker.get_by_label("More").click()
+        asker.get_by_text("Sign and approve").click()
         asker.get_by_role("button", name="Approve this version").click()
         asker.get_by_label("More").click()
+        asker.get_by_text("Sign and approve").click()
         asker.get_by_role("link", name="Ask people to read this").click()
         asker.get_by_label("By (optional)").fill(DAY)
         asker.get_by_label("A word with it").fill("<b>New</b> masks.")
@@ -261,6 +263,7 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
         asker.get_by_role("link", name="See the difference").click()
         asker.get_by_role("button", name="Approve this version").click()
         asker.get_by_label("More").click()
+        asker.get_by_text("Sign and approve").click()
         asker.get_by_role("button", name="Withdraw my approval").click()
         expect(asker.locator(".byline")).to_contain_text("Not the approved text")
 

@@ -52,6 +52,7 @@ from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
 from pknd.formats.html.renderer import Renderer, program_stamp
+from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import Changes, Topic
 
 COOKIE = web.RequestKey("cookie", str)
@@ -117,6 +118,7 @@ class Near:
             distance=item.distance,
             circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
             former_circles=() if person is None else person.former_circles,
+            met_in=() if person is None else person.met_in,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
         return former_member(by, item.audience) if item.author_left and item.trust is Trust.NONE else by
@@ -237,6 +239,8 @@ class Face:
             "drafted": services.drafts.items,
             "circle_names": services.collections.circle_names,
             "notifications": services.notifications,
+            "left_teams": self.left_teams,
+            "only_in_teams": self.only_in_teams,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
         }
@@ -252,6 +256,16 @@ class Face:
     def revision(self) -> str:
         """Name this run and count its changes. A view asks for nothing while this stays the same."""
         return f"{self._run}-{self.changes.count(*SHOWN_TOPICS)}"
+
+    def left_teams(self) -> list[str]:
+        """Name the teams and sections that the user is out of, as their pages do."""
+        view = self.services.people.view
+        return [audience_label(view, one) for one in view.left]
+
+    def only_in_teams(self) -> bool:
+        """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
+        view = self.services.people.view
+        return bool(view.circles) and not view.trusted
 
     async def near(self) -> Near:
         """The people known here, with the number of their items."""
@@ -326,7 +340,15 @@ class Face:
         way = way_on(hint)
         if way is not None and ON_PHONE in request.app and not is_offered(way.address):
             way = None
-        return self.render(request, "trouble.html", status=status, message=message, hint=str(hint), way=way)
+        return self.render(
+            request,
+            "trouble.html",
+            status=status,
+            message=message,
+            hint=hint,
+            way=way,
+            is_fault=status == web.HTTPInternalServerError.status_code,
+        )
 
     async def form(self, request: web.Request) -> MultiMapping[Any]:
         """Read the fields of a form that the web interface has sent.

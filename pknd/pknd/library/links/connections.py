@@ -104,7 +104,8 @@ class Connections:
             Reference(
                 cid_text(record.item_id),
                 body.title,
-                stranger=view.distance(record.author, record.audience) is None,
+                stranger=view.distance(record.author, record.audience) is None
+                and record.audience not in view.left,
                 author=did_key(record.author),
             )
             for record, body in _items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])

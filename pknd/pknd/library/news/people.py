@@ -70,6 +70,11 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
     )
 
 
+def own_departure(view: PeopleView, circle: str) -> MemberChange:
+    """Tell how the user came to be out of a circle."""
+    return _member_change(view, Change(circle, view.me, False, 0))
+
+
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
     """List the attempts to remove circle members that were refused because the remover was no longer admin.
 

@@ -236,7 +236,12 @@ def _fate_of_work(
     if circle.people.intersection(people) - readers:
         yield removal_rule(request.strict)
     if readers:
-        yield f"of the work of {view.listed(readers)}, only what counts on this machine now stays"
+        yield (
+            f"{view.listed(readers)} could only read: their earlier pages stay,"
+            " and the comments that have arrived here"
+        )
+        if any(readers & (one.people - readers_of(one)) for one in view.sections_of(circle.id)):
+            yield f"in the sections, {removal_rule(request.strict)}"
     if request.strict and (gone := view.listed(set(people) - circle.people)):
         yield f"it is too late for a strict removal of {gone}, who left before; their earlier work stays"
     if not request.strict and (admins := view.listed(circle.admins.intersection(people))):

@@ -81,6 +81,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
     alerts = refusal_alerts(db, view) + return_alerts(db, view) + waiting_alerts(view)
     for audience, circle in view.circles.items():
         name, cut = circle_label(view, circle), _cut(db, view, audience)
+        late = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
         # `without_room` names the circles whose texts did not fit on disk.
         if cut or audience in without_room:
             whose = view.name(cut[0])[0] if len(cut) == 1 else f"{len(cut)} people"
@@ -92,10 +93,10 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             by_readers = any(one.author in circle.people for one in withheld)
             whose = "changes by readers or former members" if by_readers else "late changes by former members"
             text = f"{name} has {whose}, which count only if you accept them"
-            alerts.append(Alert("circle-withheld", f"{text}; the team lists them"))
+            alerts.append(Alert("circle-withheld", text, late))
         if view.me in readers_of(circle) and (own := withheld_work(db, audience, [view.me])):
             text = f"you are a reader in {name}, so an admin must accept {count(len(own), 'change')} of yours"
-            alerts.append(Alert("circle-withheld", f"{text}; the team lists them"))
+            alerts.append(Alert("circle-withheld", text, late))
         if view.me in circle.admins and not membership(circle).removes_blocked:
             alerts += _seat_alerts(view, circle, name)
     for offer in offers(db, view.me, view.blocked):

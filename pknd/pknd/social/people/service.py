@@ -349,6 +349,7 @@ def _person(
         distance=view.distances.get(author),
         circles=view.circles_with(author),
         former_circles=view.circles_left_by(author),
+        met_in=view.met_in.get(author, ()),
         member_name=view.member_names.shown.get(author),
         fingerprint=fingerprint(author),
         items=items,

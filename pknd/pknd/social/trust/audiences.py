@@ -171,7 +171,9 @@ def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | N
     if found:
         names = " or ".join(full_circle_name(view, one) for one in found)
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} teams match {typed!r}", f"type {names}")
-    raise DomainError(ErrorCode.NO_SUCH_CIRCLE, f"no team matches {typed!r}", NextStep(Step.LIST_CIRCLES))
+    left = [] if circles_called(view.circles, view, typed) else circles_called(view.left, view, typed)
+    message = f"you are no longer in {left[0].name}" if left else f"no team matches {typed!r}"
+    raise DomainError(ErrorCode.NO_SUCH_CIRCLE, message, NextStep(Step.LIST_CIRCLES))
 
 
 def audience_label(view: PeopleView, audience: str) -> str:

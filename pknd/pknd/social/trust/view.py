@@ -22,7 +22,7 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.acquaintances import acquaintances
-from pknd.storage.store.social.circle_members import noted_circles
+from pknd.storage.store.social.circle_members import noted_circles, noted_people
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
@@ -68,6 +68,10 @@ class PeopleView:
     """The people who are out of a team and still listed by a section, for each section that has any."""
     picked: frozenset[AuthorId] = frozenset()
     """The people whom the user lately added to a section. They cannot seek it before they hear of it."""
+    left: Mapping[str, AnyCircle] = field(default_factory=dict)
+    """The circles that the user took part in, and has left or was removed from."""
+    met_in: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
+    """For each person who was in some of these with the user, their names."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -204,6 +208,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
     mine, offered = _circles(
         db, me, {name: one for name, one in known.items() if me not in due.get(name, ())}
     )
+    left = {name: known[name] for name in noted_circles(db, me) if name in known and name not in mine}
     return PeopleView(
         me=me,
         opinions=held,
@@ -218,6 +223,8 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
         offered=offered,
         teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),
         due=due,
+        left=left,
+        met_in=_met_in(db, me, left.values()),
         picked=frozenset[AuthorId]().union(
             *(picked_since(one, me, now - _TELLING_MS) for one in mine.values())
         ),
@@ -255,6 +262,17 @@ def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
         return True
     trusted = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
     return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
+
+
+def _met_in(
+    db: sqlite3.Connection, me: AuthorId, left: Iterable[AnyCircle]
+) -> dict[AuthorId, tuple[str, ...]]:
+    found: dict[AuthorId, tuple[str, ...]] = {}
+    for circle in left:
+        # A removed member may get a list that names nobody.
+        for person in (noted_people(db, circle.id) | circle.former) - {me}:
+            found[person] = (*found.get(person, ()), circle.name)
+    return found
 
 
 def _due(known: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:

@@ -50,11 +50,14 @@ WAYS: Mapping[Step, Way] = {
     Step.NAME_MAILBOX: Way("Name its place", "/circle/mailbox?name={circle}"),
     Step.ADD_MEMBER: Way("See the team’s people", "/circle/people?name={circle}"),
     Step.ANSWER_RETURN: Way("Answer them", "/circle/people?name={circle}"),
+    Step.LIST_LATE_WORK: Way("See these changes", "/circle/people?name={circle}#copies"),
     Step.LIST_CIRCLES: Way("See your teams", "/circles"),
-    Step.LIST_DEVICES: Way("See your machines", "/devices"),
-    Step.LIST_PEERS: Way("See the machines around yours", "/machine"),
+    Step.LIST_DEVICES: Way("See your computers", "/devices"),
+    Step.INVITE_DEVICE: Way("See your computers", "/devices"),
+    Step.LIST_WATCHES: Way("See what you watch", "/watched"),
+    Step.LIST_PEERS: Way("See who is online", "/machine#near"),
     Step.CONNECT: Way("Find somebody by their address", "/people#invite"),
-    Step.CHANGE_SETTING: Way("See the settings", "/machine#settings"),
+    Step.CHANGE_SETTING: Way("See the settings", "/machine#{setting}"),
 }
 """Steps that the web interface offers. Others belong to a terminal, or to the form that was sent."""
 

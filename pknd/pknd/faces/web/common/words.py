@@ -17,7 +17,7 @@ _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Su
 AUDIENCES = ("private", "trusted", "public")
 """Any other audience is a circle or a person."""
 STRANGER = 3
-"""How far a person is from the user: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
+"""How far a person is from the user: 0 you, 1 trusted, 2 through somebody or a past team, 3 a stranger."""
 
 
 @value_class
@@ -46,6 +46,7 @@ def speaker(
     via: str | None = None,
     circles: tuple[str, ...] = (),
     former_circles: tuple[str, ...] = (),
+    met_in: tuple[str, ...] = (),
 ) -> Speaker:
     """Place a person by their distance; `via` names who vouches for them."""
     if trust is Trust.SELF:
@@ -58,6 +59,8 @@ def speaker(
         return Speaker(author, f"“{name}”" if claimed else name, 1, f"in {', '.join(circles)}")
     if distance is not None:
         return Speaker(author, name, 2, f"through {via}" if via else "near")
+    if met_in:
+        return Speaker(author, f"“{name}”" if claimed else name, 2, f"from {listed(sorted(met_in))}")
     note = f"formerly in {', '.join(former_circles)}" if former_circles else "a stranger"
     return Speaker(author, f"“{name}”" if claimed else name, STRANGER, note)
 
@@ -75,6 +78,7 @@ def speaker_of(person: Person, via: str | None = None) -> Speaker:
         via=via,
         circles=person.circles,
         former_circles=person.former_circles,
+        met_in=person.met_in,
     )
 
 

@@ -9,11 +9,13 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
+from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, tree_around
 from pknd.faces.web.face import FACE, Face, digest, field
 
 
@@ -39,6 +41,7 @@ async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
         request,
         "readers.html",
         item=item,
+        tree=await tree_around(face, item, near),
         readers=readers,
         circles=[one for one in circles if not one.reader],
         people=people,
@@ -74,7 +77,9 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
     face = request.app[FACE]
     typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move")}
     circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
-    return face.render(request, "folder_readers.html", circles=circles, typed=typed, **told)
+    wanted = TreeRequest(typed["circle"] or None, folder=typed["path"] or TOP, limit=SIDEBAR_ROWS)
+    tree = TreeView(await face.services.collections.branch(wanted), await face.speakers())
+    return face.render(request, "folder_readers.html", tree=tree, circles=circles, typed=typed, **told)
 
 
 async def _change_folder(request: web.Request) -> web.StreamResponse:

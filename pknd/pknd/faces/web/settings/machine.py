@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from urllib.parse import urlencode
 
 from aiohttp import web
 
 from pkn_protocol.control.meaning import MODEL_BYTES
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
+from pkn_system.firewall import opening
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.words import speaker
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.settings.login import run_service
 
@@ -49,19 +51,7 @@ async def _show(
         services.status.status(), services.peers.peers(), services.config.settings(), face.near()
     )
     around = [
-        (
-            peer,
-            speaker(
-                peer.author or "",
-                peer.petname or peer.name or peer.device[:10],
-                claimed=peer.petname is None,
-                trust=peer.trust,
-                distance=peer.distance,
-                circles=peer.circles,
-                former_circles=peer.former_circles,
-                via=near.via(peer.author) if peer.author and peer.distance not in (None, 0, 1) else None,
-            ),
-        )
+        (peer, near.by_id(peer.author or "", peer.name or peer.device[:10], claimed=True))
         for peer in peers.peers
         if peer.trust is not Trust.BLOCKED
     ]
@@ -85,6 +75,8 @@ async def _show(
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
+        firewall=await asyncio.to_thread(_firewall_advice, peers),
+        undelivered=await services.deliveries.undelivered(),
         trouble=trouble,
         at_login=at_login,
         login_risk=system.login_risk,
@@ -93,6 +85,15 @@ async def _show(
         words_unseen=await services.identity.words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
+
+
+def _firewall_advice(peers: Peers) -> str:
+    """Say how to open an active firewall, unless somebody has come in through it; blocking."""
+    addresses = (one.rpartition(":") for one in peers.listen)
+    ports = [int(port) for host, _, port in addresses if not is_loopback(host.strip("[]"))]
+    if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
+        return ""
+    return next((opening(one, ports[0]) for one in system.firewalls(Path("/"))), "")
 
 
 async def _change(request: web.Request) -> web.StreamResponse:

@@ -16,11 +16,14 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, RoleRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.news.inbox import is_read
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
+from pknd.library.news.people import own_departure
+from pknd.social.trust.audiences import audience_label, circles_called
 
 _RECENT, _QUESTIONS = 8, 5
 _MOST_NEWS = 200
@@ -57,6 +60,8 @@ async def _all(request: web.Request) -> web.StreamResponse:
 
 async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
+    if (answer := await _if_out(request)) is not None:
+        return answer
     circle = await face.services.circles.circle(request.query.get("name", ""), copies=False)
     near = await face.speakers()
     context = await _shared_context(face, said, circle, near)
@@ -86,6 +91,8 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
 
 async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
+    if (answer := await _if_out(request)) is not None:
+        return answer
     near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
     if not circle.joined:
         return go_to(_address(circle.name))
@@ -104,6 +111,28 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
         team_others=[one for one in (_members(team) if team else ()) if one.id not in members],
         sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
         **await _shared_context(face, said, circle, near),
+    )
+
+
+async def _if_out(request: web.Request) -> web.StreamResponse | None:
+    """Say what happened, if the user was in the circle and has no offer to come back."""
+    face, name = request.app[FACE], request.query.get("name", "")
+    view = face.services.people.view
+    if not (left := circles_called(view.left, view, name)) or circles_called(view.circles, view, name):
+        return None
+    circle = left[0]
+    listed = (await face.services.circles.circles(counted=False)).circles
+    if any(one.name == name and (one.continuations or circle.id not in view.offered) for one in listed):
+        return None
+    return face.render(
+        request,
+        "circle_left.html",
+        name=name,
+        departure=own_departure(view, circle.id),
+        is_own_choice=circle.id in view.offered,
+        is_listed=view.me in circle.people,
+        has_admins=bool(circle.admins - {view.me}),
+        team=audience_label(view, outer) if (outer := followed_team(circle)) else None,
     )
 
 
@@ -143,6 +172,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         team=field(fields, "team") or None,
         ask=True,
     )
+    was_in = name in face.services.collections.circle_names()
     try:
         if act == "role":
             role = RoleRequest(field(fields, "person"), field(fields, "role"), wanted.yes)
@@ -155,7 +185,8 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
     if act == "join" and not circle.joined:
         raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
     if act == "delete" or not circle.joined:
-        return go_to("/circles")
+        done = {"delete": [f"you have deleted {name}"], "leave": [f"you have left {name}"] * was_in}
+        return face.saved(request, "/circles", [*done.get(act, ()), *circle.warnings])
     # The form has a field in place of the flag.
     said[circle.name] = [one.partition("; --past")[0] for one in circle.warnings]
     return go_to(_address(circle.name, "" if act in ("new", "join", "continue") else "/people"))

@@ -44,7 +44,7 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
         one for one in near.people if one.distance is not None or one.circles or one.trust is Trust.BLOCKED
     ]
     strangers = [one for one in near.people if one not in known and (one.items or one.online)]
-    strangers.sort(key=lambda one: (not one.former_circles, not one.online, -one.items))
+    strangers.sort(key=lambda one: (not (one.former_circles or one.met_in), not one.online, -one.items))
     shown = [*known, *strangers[:_MOST_STRANGERS]]
     tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
     people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]
@@ -83,6 +83,7 @@ async def _one(request: web.Request) -> web.StreamResponse:
         near=near,
         vouchers=vouchers,
         recent=recent,
+        in_teams=await _in_teams(face, person),
         **folder,
     )
 
@@ -138,6 +139,15 @@ async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
         for one in friends:
             wanted = ListFilter(author=one.id, audience=audience, limit=_NEWEST, attachments=False)
             found += (await face.services.items.listed(wanted)).items
+    return sorted(found, key=lambda one: -one.time)[:_NEWEST]
+
+
+async def _in_teams(face: Face, person: Person) -> list[ItemSummary]:
+    """List a colleague's latest pages in the user's teams."""
+    found: list[ItemSummary] = []
+    for team in face.services.collections.circle_names() if person.circles or person.former_circles else ():
+        wanted = ListFilter(author=person.id, audience=team, limit=_NEWEST, attachments=False)
+        found += (await face.services.items.listed(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 

@@ -42,6 +42,13 @@ def noted_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
     }
 
 
+def noted_people(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
+    """Return all who were in a circle at some time while the user was."""
+    return {
+        person for (person,) in db.execute("SELECT person FROM circle_member WHERE circle = ?", (circle,))
+    }
+
+
 def departures(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:
     """Map the circles that the user has left to when that was noted (ms)."""
     return dict(db.execute("SELECT circle, time FROM circle_member WHERE person = ? AND NOT present", (me,)))

@@ -34,7 +34,7 @@ onView((signal) => {
 
 document.addEventListener("click", ({ target }) => {
   const chosen = target instanceof Element ? target.closest("[data-print], .menu.contents a") : null;
-  chosen?.closest("details")?.removeAttribute("open");
+  chosen?.closest("details.more")?.removeAttribute("open");
   if (chosen?.matches("[data-print]")) print();
 });
 

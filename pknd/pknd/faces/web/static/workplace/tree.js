@@ -59,9 +59,12 @@ scroller?.addEventListener("keydown", (event) => {
 function showPlace() {
   if (!scroller) return;
   scroller.scrollTop = Number(sessionStorage.getItem("sidebar"));
-  const current = scroller.querySelector("#places [aria-current]")?.getBoundingClientRect();
+  const row = scroller.querySelector("#places [aria-current]");
+  if (!row) return;
+  const current = row.getBoundingClientRect();
+  const pinned = Number.parseFloat(getComputedStyle(row).scrollMarginTop);
   const frame = scroller.getBoundingClientRect();
-  if (current && (current.top < frame.top || current.bottom > frame.bottom)) {
+  if (current.top < frame.top + pinned || current.bottom > frame.bottom) {
     // Near the lower edge, so that its folders are in sight above it.
     scroller.scrollTop += current.bottom - frame.bottom + 2 * current.height;
   }
@@ -112,8 +115,10 @@ async function renew() {
     (answer) => answer.text().catch(() => ""),
     () => "",
   );
-  const fresh = new DOMParser().parseFromString(text, "text/html").querySelector("#places");
+  const sidebar = new DOMParser().parseFromString(text, "text/html");
+  const fresh = sidebar.querySelector("#places");
   if (!fresh || mine !== asked || !old.isConnected) return;
+  document.querySelector(".sync")?.replaceChildren(...(sidebar.querySelector(".sync")?.childNodes ?? []));
   // A click or a drag would lose its row.
   if (old.querySelector(":active, [data-drop], [data-dragged]")) setTimeout(renew, BUSY_MS);
   else replacePlaces(old, fresh);
@@ -121,6 +126,8 @@ async function renew() {
 document.addEventListener("pkn:view", () => asked++);
 document.addEventListener("pkn:changed", (event) => {
   const stamp = event instanceof CustomEvent ? event.detail : null;
-  if (!document.querySelector(`#places[data-again*="?stamp=${stamp}&"]`)) renew();
+  const again = document.querySelector("#places")?.getAttribute("data-again") ?? "";
+  // A receipt changes no tree.
+  if (!again.includes(`?stamp=${stamp}&`) || /&copies=(waiting|posted)/.test(again)) renew();
 });
 document.addEventListener("visibilitychange", renew);

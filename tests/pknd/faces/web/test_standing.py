@@ -1,0 +1,80 @@
+"""Views tell users where they stand: out of a team, with unsent changes, or behind a firewall."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from tests.support.inside import Inside
+from tests.support.machines import key, meet, write
+from tests.support.office import circles, open_office
+from tests.support.page import browser_of, part_of
+from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, has_log: bool) -> None:
+    async with open_office(tmp_path, admin=has_log) as office:
+        anna, bruno, chiara, _ = office.people
+        rota = await write(anna, "Rota", "aero")
+        await settle()
+        async with browser_of(anna.daemon) as browser:
+            form = {"name": "aero", "person": key(chiara), "sure": "yes"}
+            if has_log:
+                await browser.send("/circles/role", **form, role="reader")
+            _, page = await browser.send("/circles/remove", **form, strict="no")
+            assert ("their earlier pages stay" if has_log else "they wrote until now stays") in page
+        await settle()
+        async with browser_of(chiara.daemon) as browser:
+            for address in ("/circle?name=aero", "/circle/people?name=aero"):
+                assert ("Anna" if has_log else "An admin") + " removed you" in (await browser.get(address))[1]
+            for address in (f"/items/{rota}", "/folder?circle=aero&path=/", "/trash?circle=aero"):
+                assert "You are no longer in" in (await browser.get(address))[1], address
+            for address in (f"/items/{rota}", "/search?q=rota", "/search", "/people", f"/people/{key(anna)}"):
+                text = part_of((await browser.get(address))[1], "main").text_content()
+                assert "Anna" in text and "stranger" not in text, address
+        async with browser_of(bruno.daemon) as browser:
+            assert "You have left aero" in (await browser.send("/circles/leave", name="aero", sure="yes"))[1]
+            await settle()
+            assert "You left it" in (await browser.get("/circle?name=aero"))[1]
+
+
+async def test_a_section_says_who_removed_its_former_member(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, _, chiara, _ = office.people
+        await circles(anna).new("hr", CircleRequest((key(chiara),), team="aero"))
+        await settle()
+        async with browser_of(chiara.daemon) as browser:
+            assert "Leave the section" in (await browser.get("/circle/people?name=hr"))[1]
+            await circles(anna).remove("hr", CircleRequest((key(chiara),)))
+            await settle()
+            _, page = await browser.get("/circle?name=hr")
+            assert "restricted section of" in page and "Anna removed you" in page
+
+
+async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, bruno, chiara, _ = office.people
+        await office.stop(bruno, chiara)
+        await write(anna, "Rota", "aero")
+        await settle()
+        async with browser_of(anna.daemon) as browser:
+            _, page = await browser.get("/drafts")
+            assert "changes to send" in page and "all copies safe" not in page
+            await office.start(bruno)
+            await meet(anna, bruno)
+            await settle(seconds=10)
+            assert "all copies safe" in (await browser.get(part_of(page, "places").attrib["data-again"]))[1]
+
+
+async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pkn_system.system.firewalls", lambda _: iter(["ufw"]))
+    anna = Inside("Anna", tmp_path)
+    async with anna.running(), browser_of(anna.daemon) as browser:
+        assert "firewall" not in part_of((await browser.get("/machine"))[1], "main").text_content()
+        monkeypatch.setattr("pknd.faces.web.settings.machine.is_loopback", lambda _: False)
+        assert "sudo ufw allow" in (await browser.get("/machine"))[1]
