@@ -195,7 +195,7 @@ async def test_another_site_can_only_open_a_tab(anna: Inside, browser: Browser) 
         assert (await other.get(f"/open{path}"))[0] == 403
         assert f":41234{path}" in (await other.get(f"/open{path}", Cookie="pkn-41234=x"))[1]
     assert "Copy link" in (await browser.get(f"/search?q={quote(item_link(item))}"))[1]
-    assert "not on your machine" in (await browser.get("/items/bafyrei" + "a" * 52))[1]
+    assert "not on your computer" in (await browser.get("/items/bafyrei" + "a" * 52))[1]
     await anna.daemon.library.items.retract(item)
     assert "has deleted" in (await browser.get(path))[1]
 

@@ -150,7 +150,7 @@ async def test_a_file_gets_three_holders_and_again_after_a_removal(
     await file(anna, 200_000)
     await page(anna, "# Alone")
     assert {one.title for one in (await work(anna)).single} == {"Tunnel", "Alone"}
-    assert "On one machine only" in (await browser.get("/circle/people?name=aero"))[1]
+    assert "On one computer only" in (await browser.get("/circle/people?name=aero"))[1]
     people = [Inside(name, tmp_path) for name in ("Bruno", "Chiara", "Dario", "Emil", "Helper")]
     async with AsyncExitStack() as stack:
         for one in people:
