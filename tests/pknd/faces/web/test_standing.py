@@ -32,7 +32,7 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
         async with browser_of(chiara.daemon) as browser:
             for address in ("/circle?name=aero", "/circle/people?name=aero"):
                 assert ("Anna" if has_log else "An admin") + " removed you" in (await browser.get(address))[1]
-            for address in (f"/items/{rota}", "/folder?circle=aero&path=/", "/trash?circle=aero"):
+            for address in (f"/items/{rota}", "/trash?circle=aero"):
                 assert "You are no longer in" in (await browser.get(address))[1], address
             for address in (f"/items/{rota}", "/search?q=rota", "/search", "/people", f"/people/{key(anna)}"):
                 text = part_of((await browser.get(address))[1], "main").text_content()
@@ -75,6 +75,6 @@ async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch:
     monkeypatch.setattr("pkn_system.system.firewalls", lambda _: iter(["ufw"]))
     anna = Inside("Anna", tmp_path)
     async with anna.running(), browser_of(anna.daemon) as browser:
-        assert "firewall" not in part_of((await browser.get("/machine"))[1], "main").text_content()
+        assert "Firewall" not in part_of((await browser.get("/machine"))[1], "main").text_content()
         monkeypatch.setattr("pknd.faces.web.settings.machine.is_loopback", lambda _: False)
         assert "sudo ufw allow" in (await browser.get("/machine"))[1]

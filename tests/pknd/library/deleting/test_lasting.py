@@ -95,6 +95,9 @@ async def test_an_edit_that_missed_an_erasure_is_hidden_and_becomes_a_draft(tmp_
             assert not await hits(person.daemon, "qqsesame7")
         assert "late" in await events(ann) and "late-by-you" in await events(ben)
         assert "late" not in await events(cy)
+        async with browser_of(ann.daemon) as browser:
+            assert f'/items/{item}/history">Decide' in (await browser.get("/inbox"))[1]
+            assert "Erase the words again" in (await browser.get(f"/items/{item}/history"))[1]
         history = await ann.daemon.library.items.history(item)
         assert [version.hidden for version in history.versions] == ["late", "late", None]
         assert len((await cy.daemon.library.items.history(item)).versions) == 1
