@@ -45,7 +45,7 @@ def visual(page: Page) -> Locator:
 def markdown(page: Page) -> Locator:
     """Switch to the Markdown editor, which the browser remembers, and return its field."""
     if page.locator("form[data-mode]").get_attribute("data-mode") == "visual":
-        page.get_by_role("radiogroup", name="Editor").get_by_text("Markdown").click()
+        page.get_by_role("radiogroup", name="Editor").get_by_text("Plain text").click()
     return page.get_by_label("Text, in Markdown")
 
 
@@ -69,7 +69,9 @@ def choose(page: Page, name: str) -> None:
 
 def choose_readers(page: Page, name: str) -> None:
     expect(page.locator("#readers.more")).to_be_visible()
-    page.locator("#readers summary").click()
+    page.locator("#readers > summary").click()
+    for folded in page.locator("#readers details:not([open]) > summary").all():
+        folded.click()
     page.get_by_role("radio", name=name).check()
 
 

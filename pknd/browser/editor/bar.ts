@@ -15,6 +15,7 @@ import { MARKS } from "./keys.ts";
 import { markdownOf, schema } from "./markdown/index.ts";
 import type { Choice, Menu } from "./menu.ts";
 import { undoOrUnformat } from "./paste/index.ts";
+import * as pictures from "./pictures.ts";
 
 const { nodes } = schema;
 const NARROW = matchMedia("(width < 60rem)");
@@ -74,6 +75,7 @@ class Bar implements PluginView {
     });
     on(view.dom.parentElement, "focusout", () => setTimeout(() => this.update()));
     for (const type of ["resize", "scroll"]) on(visualViewport, type, () => this.update());
+    on(document, "scroll", () => this.update());
     on(view.dom, "keydown", (event: KeyboardEvent) => {
       if (event.key !== "F10" || !event.altKey) return;
       event.preventDefault();
@@ -119,7 +121,7 @@ class Bar implements PluginView {
     this.dom.style.bottom = "";
     place(
       this.dom,
-      {
+      pictures.selectedPicture(this.view)?.closest(".atom")?.getBoundingClientRect() ?? {
         ...start,
         left: start.top === end.top ? Math.min(start.left, end.left) : start.left,
         bottom: Math.min(end.bottom, innerHeight / 2 + start.bottom / 2),
@@ -162,6 +164,12 @@ class Bar implements PluginView {
     const isProse = (state: EditorState) => isText(state) && !state.selection.$from.parent.type.spec.code;
     const within = (name: string) => (state: EditorState) =>
       isWhole() && around(state.selection.$from, nodes[name]);
+    const isPicture = () => pictures.selectedPicture(view);
+    const takesCaption = (state: EditorState) => isPicture() && selectedAtom(state)?.type === nodes.image;
+    const sizer = (label: string, command: Command, content: Node | string = label) => ({
+      button: button(label, command, content),
+      isShown: isPicture,
+    });
     const kind = element("span");
     const kinds = opener("Kind of text", () => choices.kindChoices(view.state), kind, icon("down"));
     const address = element("span");
@@ -223,7 +231,25 @@ class Bar implements PluginView {
       },
       { button: button("Change the link", editLink(host), icon("pencil")), isShown: linkAt },
       { button: button("Remove the link", removeLink, icon("close")), isShown: linkAt },
-      { button: button("Change", editSelected, icon("pencil"), "Change"), isShown: selectedAtom },
+      {
+        button: tool(
+          "button plain commenting",
+          "Comment",
+          () => host.comment?.(),
+          icon("comment"),
+          "Comment",
+        ),
+        isShown: (state) => host.comment && isText(state) && !state.selection.empty,
+      },
+      sizer("Smaller", pictures.shrinkPicture, icon("rule")),
+      sizer("Larger", pictures.growPicture, icon("plus")),
+      sizer("Full width", pictures.widenPicture),
+      sizer("Usual size", pictures.resetPicture),
+      { button: button("Caption", editSelected, icon("pencil"), "Caption"), isShown: takesCaption },
+      {
+        button: button("Change", editSelected, icon("pencil"), "Change"),
+        isShown: (state) => selectedAtom(state) && !takesCaption(state),
+      },
       {
         button: button(
           "Remove",

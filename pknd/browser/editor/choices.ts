@@ -117,8 +117,8 @@ export function insertChoices(view: EditorView, host: Host): Entry[] {
       also: "date",
     }),
     inline("Formula in the line", "formula", () => askForAtom(view, nodes.math.create({ tex: "" })), {
-      detail: "In TeX",
-      also: "math",
+      detail: "Mathematics among words",
+      also: "math tex latex",
     }),
     inline("Hidden comment", "lock", () => askForAtom(view, nodes.comment.create({ text: "%%%%" })), {
       detail: "Only you see it",
@@ -150,13 +150,13 @@ export function insertChoices(view: EditorView, host: Host): Entry[] {
       also: "rule",
     }),
     entry("Diagram", "fork", blocks.insertBlock(diagram), {
-      detail: "Boxes and arrows, in Mermaid",
+      detail: "Boxes and arrows",
       also: "mermaid chart",
     }),
     entry("Formula", "formula", blocks.insertBlock(nodes.math_block.create()), {
-      detail: "In TeX",
+      detail: "Mathematics on its own line",
       hint: "$$",
-      also: "math equation",
+      also: "math equation tex latex",
     }),
     inline("Embed a page", "copy", typing("![["), { detail: "Shows its text here", hint: "![[" }),
     ...within.slice(4),
@@ -226,7 +226,7 @@ export const calloutChoices = (): Choice[] => [
   ...Object.entries(TONE_ICONS).map(([kind, icon]) =>
     entry(capitalised(kind), icon, blocks.setAround(nodes.callout, "kind", kind)),
   ),
-  entry("Plain text", "text", blocks.unwrapCallout),
+  entry("Ordinary text", "text", blocks.unwrapCallout),
 ];
 
 export const languageChoices = (): Choice[] =>

@@ -6,6 +6,7 @@ import type { EditorView } from "prosemirror-view";
 import { element, icon } from "./dom.ts";
 import type { Host } from "./host.ts";
 import { parse, schema } from "./markdown/index.ts";
+import { described, descriptionOf, widthOf } from "./pictures.ts";
 
 const { nodes, marks } = schema;
 const MOST_PAGES = 5;
@@ -164,8 +165,12 @@ const inBrackets = (typed: string) => typed.replace(/[[\]|]/g, "").trim();
 const FORMS: Record<string, Form> = {
   image: {
     title: "Picture or file",
-    fields: ({ alt }) => [["Description", alt]],
-    attrs: ([alt]) => ({ alt }),
+    fields(attrs) {
+      const fields: [string, string][] = [["Description", descriptionOf(attrs)]];
+      // An imported picture may have a caption that differs from its description.
+      return attrs.title && attrs.title !== fields[0][1] ? [...fields, ["Caption", attrs.title]] : fields;
+    },
+    attrs: ([words, title], old) => ({ ...described(words.trim(), widthOf(old)), ...(title && { title }) }),
   },
   wiki_link: {
     title: "Link to a page",
@@ -178,7 +183,7 @@ const FORMS: Record<string, Form> = {
   },
   math: {
     title: "Formula",
-    fields: ({ tex }) => [["The formula, in TeX", tex]],
+    fields: ({ tex }) => [["The formula, such as a^2 + b^2", tex]],
     attrs: ([tex]) => (tex.trim() ? { tex: tex.trim() } : null),
   },
   raw_inline: {

@@ -96,9 +96,8 @@ export function place(floating: HTMLElement, box: Box, wanted: "above" | "below"
   floating.style.setProperty("--room", `${room[side]}px`);
   const { offsetWidth: width, offsetHeight: height } = floating;
   const left = Math.min(box.left, document.documentElement.clientWidth - width - GAP_PX);
-  moveTo(
-    floating,
-    Math.max(GAP_PX, left),
-    side === "above" ? box.top - height - GAP_PX : box.bottom + GAP_PX,
-  );
+  const beside = side === "above" ? box.top - height - GAP_PX : box.bottom + GAP_PX;
+  // A tall picture may leave no room on either side. Its tools then lie on it.
+  const isOnIt = room[side] < height - 1 && box.bottom - box.top > height;
+  moveTo(floating, Math.max(GAP_PX, left), isOnIt ? top + GAP_PX : beside);
 }

@@ -3,10 +3,12 @@
 import { dropCursor } from "prosemirror-dropcursor";
 import { gapCursor } from "prosemirror-gapcursor";
 import { closeHistory, history } from "prosemirror-history";
+import { keymap } from "prosemirror-keymap";
 import type { Node } from "prosemirror-model";
 import { EditorState, Selection } from "prosemirror-state";
 import { isInTable, tableEditing } from "prosemirror-tables";
 import { EditorView } from "prosemirror-view";
+import { Anchors } from "./anchors.ts";
 import { formatBar } from "./bar.ts";
 import { frontMatterFirst, insertBlock, isFrontMatter } from "./blocks.ts";
 import { completion } from "./completion.ts";
@@ -19,8 +21,10 @@ import { Binding, REMOTE } from "./live/binding.ts";
 import { cursors } from "./live/cursors.ts";
 import { sparingUndo } from "./live/undo.ts";
 import { commentsIn, missingIn, open, parse, type Source, schema } from "./markdown/index.ts";
+import { mentions } from "./mentions.ts";
 import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
+import { growPicture, shrinkPicture } from "./pictures.ts";
 import { pointer } from "./pointer.ts";
 import { shortcuts } from "./rules.ts";
 import { tidyTables } from "./tables.ts";
@@ -31,7 +35,7 @@ import { nodeViews } from "./views.ts";
 const COVERED_PX = { top: 72, bottom: 72, left: 8, right: 8 };
 
 /** Make the state of an editor. Of two plugins that handle an event, the first one wins. */
-function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorState {
+function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding, anchors: Anchors): EditorState {
   const plugins = [
     binding.plugin,
     sparingUndo,
@@ -39,6 +43,7 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorSta
     menu.plugin,
     completion(menu, host),
     shortcuts,
+    keymap({ "-": shrinkPicture, "+": growPicture, "=": growPicture }),
     ...keys(host),
     pointer(host),
     pastePlugin(),
@@ -50,6 +55,8 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorSta
     frontMatterFirst,
     caretHints,
     linkHints,
+    mentions(host),
+    anchors.plugin,
     formatBar(menu, host),
     ...handles(menu, host),
   ];
@@ -60,6 +67,7 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorSta
 export class Editor {
   readonly view: EditorView;
   readonly binding: Binding;
+  readonly anchors = new Anchors();
   source!: Source;
   hasCaret = false;
   /** Called when the writer has moved the caret, or typing has only taken it along. */
@@ -212,6 +220,6 @@ export class Editor {
 
   private read(text: string): EditorState {
     this.respell(text, this.host.title());
-    return stateOf(this.source.doc, this.menu, this.host, this.binding);
+    return stateOf(this.source.doc, this.menu, this.host, this.binding, this.anchors);
   }
 }

@@ -1,14 +1,23 @@
 // Decorations. They change how the text looks, and never the text.
 
 import type { Node } from "prosemirror-model";
-import { Plugin } from "prosemirror-state";
-import { Decoration, DecorationSet } from "prosemirror-view";
+import { Plugin, type PluginKey } from "prosemirror-state";
+import { Decoration, DecorationSet, type EditorView } from "prosemirror-view";
 import { around, isDrawn } from "./blocks.ts";
 import { schema } from "./markdown/index.ts";
 
 const { nodes } = schema;
 /** Plain words that readers get as links. */
-const LINKED = /(?<![\p{L}\p{N}/`])(?:@\p{L}[\p{L}\p{N}_-]*|https?:\/\/[^\s<>]*[^\s<>.,;:!?)])/gu;
+const LINKED = /(?<![\p{L}\p{N}/`])https?:\/\/[^\s<>]*[^\s<>.,;:!?)]/gu;
+
+export const isPlainText = ({ marks }: Node) => !marks.some(({ type }) => /^(?:code|link)$/.test(type.name));
+
+/** Hand a plugin an answer of the daemon. */
+export function redecorate(view: EditorView, key: PluginKey, answer: unknown): void {
+  // The browser reports a move of the caret late, and drawing would undo it.
+  document.dispatchEvent(new Event("selectionchange"));
+  view.dispatch(view.state.tr.setMeta(key, answer));
+}
 
 /** Mark the caret's empty line, cell or source. */
 export const caretHints = new Plugin({
@@ -29,13 +38,9 @@ export const caretHints = new Plugin({
 function linkedWords(doc: Node, from: number, to: number): Decoration[] {
   const found: Decoration[] = [];
   doc.nodesBetween(from, to, (node, pos) => {
-    if (
-      node.text &&
-      /[@/]/.test(node.text) &&
-      !node.marks.some(({ type }) => /^(?:code|link)$/.test(type.name))
-    ) {
+    if (node.text?.includes("://") && isPlainText(node)) {
       for (const { 0: words, index } of node.text.matchAll(LINKED)) {
-        const attrs = { class: words[0] === "@" ? "mention" : "address", spellcheck: "false" };
+        const attrs = { class: "address", spellcheck: "false" };
         found.push(Decoration.inline(pos + index, pos + index + words.length, attrs));
       }
     }
@@ -44,7 +49,7 @@ function linkedWords(doc: Node, from: number, to: number): Decoration[] {
   return found;
 }
 
-/** Show mentions and bare addresses as readers see them. Only changed blocks are searched again. */
+/** Show bare addresses as readers see them. Only changed blocks are searched again. */
 export const linkHints: Plugin<DecorationSet> = new Plugin({
   state: {
     init: (_, { doc }) => DecorationSet.create(doc, linkedWords(doc, 0, doc.content.size)),

@@ -7,6 +7,9 @@ export interface Offer {
   insert: string;
 }
 
+/** A beginning and an end, in code points. */
+export type Span = [number, number];
+
 export interface Host {
   /** The names of the two texts that are merged, if any. */
   sides: string[];
@@ -19,6 +22,10 @@ export interface Host {
   /** Ask the daemon for the clean HTML of some Markdown. It may answer only for the first parts. */
   render(parts: string[]): Promise<DocumentFragment[]>;
   complete(source: "titles" | "people", typed: string): Promise<Offer[]>;
+  /** Find in each text the names that will be mentions. */
+  findMentions(texts: string[]): Promise<Span[][]>;
+  /** Begin a comment on the selection. A page that is not published takes none. */
+  comment?(): void;
   chooseFiles(): void;
   /** Send a file with the form. Returns its name in the text, unless it is refused. */
   attach(file: File): string | undefined;

@@ -12,6 +12,7 @@ import { Drawings } from "./drawings.ts";
 import type { Host } from "./host.ts";
 import { commentsIn, markdownOf, parse, schema, sourceOf, toneOf } from "./markdown/index.ts";
 import type { Choice, Menu } from "./menu.ts";
+import { descriptionOf, pictureIn, showWidth, withWidth } from "./pictures.ts";
 import { add } from "./tables.ts";
 
 const { nodes } = schema;
@@ -197,29 +198,43 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
   };
 
   /** An inline node that shows `words` until its rendering arrives. */
-  function drawnInline(node: Node, words: string): NodeView {
+  function drawnInline(first: Node, words: string, view: EditorView, getPos: GetPos): NodeView {
     const dom = element("span", { class: "atom" }, words);
+    let node = first;
+    const resize = () => showWidth(view, dom, () => node, getPos);
     const address = node.type === nodes.image && host.pictureOf(node.attrs.src);
     if (address)
       dom.replaceChildren(element("img", { src: address, alt: node.attrs.alt, draggable: "false" }));
-    else {
-      drawings.draw(
-        dom,
-        () => markdownOf(nodes.paragraph.create(null, node.mark([]))),
-        (drawn) => {
-          const only =
-            drawn.children.length === 1 && drawn.firstElementChild?.matches("p")
-              ? drawn.firstElementChild
-              : drawn;
-          if (hasContent(drawn)) dom.replaceChildren(...only.childNodes);
-        },
-      );
-    }
+    resize();
+    drawings.draw(
+      dom,
+      () => markdownOf(nodes.paragraph.create(null, node.mark([]))),
+      (drawn) => {
+        const only =
+          drawn.children.length === 1 && drawn.firstElementChild?.matches("p")
+            ? drawn.firstElementChild
+            : drawn;
+        // A kept drawing may show an earlier file of this name.
+        if (address) drawn.querySelector("img")?.setAttribute("src", address);
+        if (address ? drawn.querySelector("figure img") : hasContent(drawn))
+          dom.replaceChildren(...only.childNodes);
+        resize();
+      },
+    );
+    // A picture that only changes its width is not loaded again.
+    const update = (next: Node) => {
+      if (!(next.eq(node) || (pictureIn(dom) && withWidth(next, 1).eq(withWidth(node, 1))))) return false;
+      node = next;
+      resize();
+      return true;
+    };
+    // The browser would drag the whole picture by its grip.
+    dom.addEventListener("dragstart", (event) => dom.querySelector(".grip:hover") && event.preventDefault());
     dom.addEventListener(
       "click",
       (event) => (event.target as Element).closest("a") && event.preventDefault(),
     );
-    return { dom, destroy: () => drawings.forget(dom) };
+    return { dom, update, destroy: () => drawings.forget(dom) };
   }
 
   // Without a view of its own a node is drawn as the schema says.
@@ -231,9 +246,10 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
     code_block: (node, ...more) => (isDiagram(node) ? drawnBlock : code)(node, ...more),
     math_block: drawnBlock,
     raw_block: drawnBlock,
-    image: (node) => drawnInline(node, node.attrs.alt || "Picture"),
-    math: (node) => drawnInline(node, node.attrs.tex),
-    wiki_link: (node) => (node.attrs.embed ? drawnInline(node, node.attrs.target) : plain),
+    image: (node, view, getPos) => drawnInline(node, descriptionOf(node.attrs) || "Picture", view, getPos),
+    math: (node, view, getPos) => drawnInline(node, node.attrs.tex, view, getPos),
+    wiki_link: (node, view, getPos) =>
+      node.attrs.embed ? drawnInline(node, node.attrs.target, view, getPos) : plain,
     comment: ({ attrs }) => ({
       dom: element(
         "span",

@@ -98,6 +98,7 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Fri
         home = his.page.url
         hers.page.get_by_role("link", name="New page").click()
         hers.page.get_by_label("Title").fill("Where do swifts sleep?")
+        hers.page.get_by_text("Tags and options").click()
         hers.page.get_by_label("What it is").select_option("question")
         hers.page.get_by_role("button", name="Publish for Bruno").click()
         hers.page.get_by_label("Your answer").fill("Half a thought")

@@ -86,7 +86,7 @@ def write_a_page(bruno: Page, chiara: Page) -> str:
     caret_behind(bruno, "gloves")
     visual(bruno).evaluate(PASTE, list(picture.getvalue()))
     expect(visual(bruno).locator("img[src]")).to_be_visible()
-    bruno.get_by_label("Folder").fill("workshop")
+    bruno.get_by_label("Folder", exact=True).select_option(label="Workshop")
     press(bruno, "Publish for aero")
     expect(bruno.get_by_role("navigation", name="Path")).to_contain_text("Workshop")
 

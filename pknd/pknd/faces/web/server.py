@@ -16,7 +16,7 @@ from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
 from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
-from pknd.faces.web.editors import copies, drafts, editing, preview, suggestions, together, writing
+from pknd.faces.web.editors import copies, drafts, editing, margin, preview, suggestions, together, writing
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name, go_to, own_address
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
@@ -87,6 +87,7 @@ def all_routes() -> list[web.RouteDef]:
         suggestions,
         preview,
         remarks,
+        margin,
         sign_offs,
         copies,
         importing,

@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any
+from urllib.parse import unquote
 
 from markdown_it import MarkdownIt
 from markdown_it.renderer import RendererHTML
@@ -56,6 +57,8 @@ _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
 """Of emoji. In `1:100:2` and `std::link::a` there are none."""
 _ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
+_LAST_SIZE = re.compile(rf"\|{_WIKI_SIZE.pattern}$")
+_FILLED_IN = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
 _SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
 _LINES = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
@@ -263,20 +266,23 @@ def _attributes(state: StateInline, silent: bool) -> bool:
 
 
 def _captions(state: StateCore) -> None:
-    """Caption a picture that is a paragraph of its own: by its title, or by a description of several words.
-
-    One word is mostly the name of its file.
-    """
+    """Caption a picture that is a paragraph of its own: by its title, or by its description."""
     for start, text, end in zip(state.tokens, state.tokens[1:], state.tokens[2:], strict=False):
         if start.type != "paragraph_open" or start.hidden or not text.children:
             continue
         picture, *others = text.children
         if others or picture.type != "image" or WEB.match(str(picture.attrs["src"])):
             continue
+        words = _LAST_SIZE.sub("", picture.content).strip()
         if title := picture.attrs.get("title"):
             caption = [Token("text", "", 0, content=str(title))]
-        elif " " in picture.content.strip() and not _SUFFIX.search(picture.content):
+        elif _is_written_word(words, str(picture.attrs["src"])):
+            caption = [Token("text", "", 0, content=words)]
+        elif " " in words and not _SUFFIX.search(words):
             caption, picture.children = picture.children or [], []
+            if caption and (size := _LAST_SIZE.search(caption[-1].content)):
+                caption[-1].content = caption[-1].content[: size.start()]
+                picture.children = [Token("text", "", 0, content=size[0])]
         else:
             continue
         start.tag = end.tag = "figure"
@@ -285,6 +291,12 @@ def _captions(state: StateCore) -> None:
             *caption,
             Token("caption_close", "figcaption", -1),
         ]
+
+
+def _is_written_word(word: str, source: str) -> bool:
+    """Tell a writer's word from those that programs fill in: a file's name, "IMG_0042" or "Untitled"."""
+    is_filled_in = word.casefold() in _FILLED_IN or f"/{word}." in f"/{unquote(source)}"
+    return word.isalpha() and not word[0].islower() and not is_filled_in
 
 
 def _alignments(state: StateCore) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
@@ -202,6 +202,25 @@ class Mentions:
                 hints += [barred] if is_out else view.circles_with(one)
                 offers.append(Offer(name, ", ".join(hints), words))
             return offers
+
+        return await self._store.read(work)
+
+    async def spans(
+        self, texts: Sequence[str], to: str = "", *, item: str = ""
+    ) -> list[list[tuple[int, int]]]:
+        """Find in each unsaved text the names that will be mentions. A private nickname becomes one too."""
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:
+            readers = self._readers(db, to, item)
+            names = _names(view, readers)
+
+            def is_told(named: Named) -> bool:
+                is_clear = len(named.people) == 1 and readers.audience != PRIVATE
+                return is_clear and (named.people[0] in readers.known or readers.through is not None)
+
+            found = (filter(is_told, names.in_text(text)) for text in texts)
+            return [[(named.start, named.start + len(named.written)) for named in row] for row in found]
 
         return await self._store.read(work)
 

@@ -52,6 +52,12 @@ def test_tables_tasks_code_and_formulas_are_rendered() -> None:
             "<figcaption>Smoke at <em>eight</em> degrees</figcaption>",
         ),
         ('![Smoke](smoke.png "a < b")', "<figcaption>a &lt; b</figcaption>"),
+        ("![Kitchen](smoke.png)", "<figcaption>Kitchen</figcaption>"),
+        (
+            "![The *new* oven|200](smoke.png)",
+            '"200" loading="lazy"><figcaption>The <em>new</em> oven</figcaption>',
+        ),
+        *((f"![{name}](smoke.png)", "></p>") for name in ("smoke", "IMG_0042", "Untitled")),
         ("![[smoke.png|200]]", 'alt="smoke.png" width="200"'),
         ("| a |\n|--:|\n| 1 |", '<td align="right">'),
         ("## The sums", 'id="text-the-sums"'),

@@ -8,6 +8,7 @@ from typing import Any
 
 from aiohttp import web
 
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -30,7 +31,7 @@ _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/write", _blank), web.post("/write", _write)]
+    return [web.get("/write", _blank), web.post("/write", _write), web.get("/complete/folders", _folders)]
 
 
 async def _blank(request: web.Request) -> web.StreamResponse:
@@ -40,6 +41,14 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     values["to"] = await usual_readers(request, request.query.get("to", ""))
     return face.render(request, "write.html", **await opened(request, values), **await _context(face))
+
+
+async def _folders(request: web.Request) -> web.StreamResponse:
+    """List the paths and labels of the folders that a text for some readers can go into."""
+    collections, to = request.app[FACE].services.collections, request.query.get("to", "")
+    tree = await collections.tree(TreeRequest(to if to in collections.circle_names() else None, limit=1))
+    labels = await collections.folder_labels([(to, folder.path) for folder in tree.folders])
+    return web.json_response([(path[1:], label) for (_, path), label in labels.items()])
 
 
 async def _write(request: web.Request) -> web.StreamResponse:

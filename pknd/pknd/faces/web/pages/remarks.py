@@ -15,6 +15,7 @@ from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
+from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.remarks.seen_readers import ReadersChangedError
@@ -49,8 +50,12 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
 async def _comment(sent: web.Request) -> web.StreamResponse:
     face, ref = sent.app[FACE], sent.match_info["item"]
     fields: Mapping[str, Any] = await face.form(sent)
+    if sent.headers.get("Accept") == "application/json":
+        return await _comment_in_place(face, ref, fields)
     try:
-        return await _write_comment(sent, face, ref, fields)
+        name, warnings = await _write_comment(face, ref, fields)
+    except ReadersChangedError as error:
+        return face.render(sent, "unsent.html", status=409, refusal=error, text=field(fields, "text"))
     except DomainError as error:
         if error.code != ErrorCode.CONFLICT:
             raise
@@ -63,11 +68,22 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         return face.render(
             sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
         )
+    # Warnings stand at the top. A resolved thread is folded away, and the reader goes on in the text.
+    place = "" if warnings or field(fields, "mark") == RESOLVED else f"#c-{name}"
+    return face.saved(sent, f"/items/{ref}{place}", warnings)
 
 
-async def _write_comment(
-    sent: web.Request, face: Face, ref: str, fields: Mapping[str, Any]
-) -> web.StreamResponse:
+async def _comment_in_place(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:
+    """Answer an editor, which stays open and keeps the words of a refused comment."""
+    try:
+        _, warnings = await _write_comment(face, ref, fields)
+    except DomainError as error:
+        return web.json_response({"saved": False, "message": sentence(error.message)})
+    return web.json_response({"saved": True, "message": " ".join(map(sentence, warnings))})
+
+
+async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tuple[str, tuple[str, ...]]:
+    """Write or change a comment, and return its id with the warnings."""
     if edited := field(fields, "edit"):
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
@@ -82,17 +98,10 @@ async def _write_comment(
             before=field(fields, "before"),
             after=field(fields, "after"),
         )
-        try:
-            written = await face.services.remarks.comment(ref, request)
-        except ReadersChangedError as error:
-            return face.render(sent, "unsent.html", status=409, refusal=error, text=request.text)
+        written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
-        if request.mark == RESOLVED and not warnings:
-            # The thread is folded away, and the reader goes on in the text.
-            return go_to(f"/items/{ref}")
-    # The form has said who reads the comment. Other warnings stand at the top of the view.
-    warnings = tuple(one for one in warnings if not NoticeCode.PASSED_ON.marks(one))
-    return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)
+    # The form has said who reads the comment.
+    return name, tuple(one for one in warnings if not NoticeCode.PASSED_ON.marks(one))
 
 
 async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:

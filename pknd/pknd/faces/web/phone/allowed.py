@@ -14,7 +14,7 @@ _READ = (
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
-    "/items/{item}/pictures/{number}",
+    *("/items/{item}/pictures/{number}", "/items/{item}/threads", "/complete/folders"),
     *("/items/{item}/writers", "/items/{item}/live", "/pulse", "/drafts", "/drafts/file"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
@@ -27,6 +27,7 @@ _FORMS = (
     *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask")),
 )
 _ACTS = (
+    *("/complete/mentions", "/items/{item}/passages", "/items/{item}/quotable"),
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),

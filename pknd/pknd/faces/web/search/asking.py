@@ -9,7 +9,7 @@ from aiohttp import web
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
-from pknd.faces.web.face import FACE
+from pknd.faces.web.face import FACE, field
 from pknd.library.search.second_try import final_result
 
 _TEXTS, _PEOPLE, _WORDS = 4, 3, 24
@@ -19,7 +19,11 @@ _MENTION = re.compile(r"@\S+")
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/complete/people", _people), web.get("/complete/question", _question)]
+    return [
+        web.get("/complete/people", _people),
+        web.post("/complete/mentions", _mentions),
+        web.get("/complete/question", _question),
+    ]
 
 
 async def _people(request: web.Request) -> web.StreamResponse:
@@ -28,6 +32,13 @@ async def _people(request: web.Request) -> web.StreamResponse:
     return web.json_response(
         [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in offers]
     )
+
+
+async def _mentions(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    texts, to, item = [*map(str, fields.getall("text", []))], field(fields, "to"), field(fields, "item")
+    return web.json_response(await face.services.items.mentions.spans(texts, to, item=item))
 
 
 async def _question(request: web.Request) -> web.StreamResponse:

@@ -11,3 +11,8 @@ document.addEventListener("error", ({ target }) => target.matches?.(PICTURES) &&
 for (const picture of document.querySelectorAll(PICTURES)) {
   if (picture.complete && !picture.naturalWidth) picture.decode().catch(() => explain(picture));
 }
+
+// At a photo's height, the screenshot of a long page could not be read.
+const markLong = (picture) => picture.classList.toggle("long", picture.naturalHeight > 2.5 * picture.naturalWidth);
+document.addEventListener("load", ({ target }) => target.matches?.(".prose img[src]") && markLong(target), { capture: true });
+document.querySelectorAll(PICTURES).forEach(markLong);

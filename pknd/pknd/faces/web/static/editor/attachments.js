@@ -99,8 +99,8 @@ export class Attachments {
   }
 
   static markdown({ name, type }) {
-    // Several words without a suffix would become a caption.
-    return `![${type.startsWith("image/") && !name.includes(" ") ? name.replace(/\.\w+$/, "") : name}](<${name}>)`;
+    // Without its suffix, a name with spaces or a capital would become a caption.
+    return `![${type.startsWith("image/") && /^[a-z\d]\S*$/.test(name) ? name.replace(/\.\w+$/, "") : name}](<${name}>)`;
   }
 
   // The address of a picture that only the browser has.

@@ -2,10 +2,13 @@
 import { Attachments } from "./attachments.js";
 import { Autosave } from "./autosave.js";
 import { ending } from "./ending.js";
+import { folder } from "./folder.js";
 import { formatting } from "./formatting.js";
+import { Margin } from "./margin.js";
 import { preview, warnings } from "./preview.js";
 import { readers } from "./readers.js";
 import { switching } from "./switching.js";
+import { Threads } from "./threads.js";
 import { Together } from "./together.js";
 import { composes } from "./tools.js";
 
@@ -19,6 +22,10 @@ const autosave = new Autosave(form, attachments);
 preview(text, attachments);
 warnings(form, attachments);
 readers(form);
+folder(form);
+const margin = new Margin(form, attachments);
+const commenting = document.querySelector("#commenting");
+if (commenting) new Threads(form, margin, commenting);
 let together = null;
 ending(form, autosave, () => together);
 // The visual editor shows the pictures of a draft, so it waits for them.

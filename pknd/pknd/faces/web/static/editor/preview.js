@@ -90,9 +90,10 @@ export function preview(field, attachments) {
   }
 
   function arrange(inPlace) {
-    toggle.hidden = wide.matches;
+    // Threads take the place beside the text.
+    toggle.hidden = wide.matches && !form.classList.contains("has-threads");
     toggle.ariaPressed = field.hidden = inPlace;
-    pane.hidden = form.dataset.mode !== "markdown" || !(inPlace || wide.matches);
+    pane.hidden = form.dataset.mode !== "markdown" || !(inPlace || toggle.hidden);
     show();
   }
 
@@ -104,5 +105,5 @@ export function preview(field, attachments) {
   field.addEventListener("click", follow);
   toggle.addEventListener("click", () => arrange(!field.hidden));
   wide.addEventListener("change", () => arrange(false));
-  form.addEventListener("switched", () => arrange(false));
+  for (const type of ["switched", "narrowed"]) form.addEventListener(type, () => arrange(false));
 }

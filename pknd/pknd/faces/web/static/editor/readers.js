@@ -15,8 +15,9 @@ export function readers(/** @type {HTMLFormElement} */ form) {
   choice.classList.add("more");
   choice.addEventListener("change", name);
   // Arrow keys click too, with no pointer.
-  part(choice, "fieldset").addEventListener("click", ({ detail }) => {
-    if (detail) setTimeout(() => choice.toggleAttribute("open", !choice.querySelector(":checked")));
+  part(choice, "fieldset").addEventListener("click", ({ detail, target }) => {
+    if (detail && !(target instanceof Element && target.closest("summary")))
+      setTimeout(() => choice.toggleAttribute("open", !choice.querySelector(":checked")));
   });
   choice.addEventListener("invalid", name, true);
   name();

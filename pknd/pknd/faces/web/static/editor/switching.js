@@ -2,7 +2,7 @@
 // The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
 import { hasStopped } from "../workplace/pulse.js";
 import { rendered } from "./preview.js";
-import { action, element, inCodeBlock, part, replace, showState } from "./tools.js";
+import { action, ask, element, inCodeBlock, part, replace, showState } from "./tools.js";
 
 /** @import * as Built from "/static/built/editor.js" */
 /** @import { Attachments } from "./attachments.js" */
@@ -33,6 +33,17 @@ function remembered(mode = "") {
 
 /** @returns {Promise<typeof Built>} */
 const loadBuilt = () => import(new URL("../built/editor.js", import.meta.url).href);
+
+/** @param {Form} form @param {string} item @param {string[]} texts */
+async function findMentions(form, item, texts) {
+  const { to, text } = form.elements;
+  const fields = [["to", to?.value ?? ""], ["item", item], ...texts.map((words) => ["text", words])];
+  const found = /** @type {[number, number][][]} */ (await ask(form, "/complete/mentions", fields));
+  // `\@Ada` mentions nobody, and the editor's own text lacks the backslash.
+  const isEscaped = (words = "", at = 0) =>
+    text.value.includes(`\\${[...words].slice(at, at + EXCERPT_CHARS).join("")}`);
+  return found.map((spans, index) => spans.filter(([at]) => !isEscaped(texts[index], at)));
+}
 
 // The visual editor in its form. `module` is the built script.
 export class Visual {
@@ -68,6 +79,10 @@ export class Visual {
         const query = new URLSearchParams({ q, ...(to && { to }), ...(item && { item: item.value }) });
         return (await fetch(`/complete/${source}?${query}`)).json();
       },
+      findMentions: (texts) => findMentions(form, item?.value ?? "", texts),
+      comment: document.querySelector("#commenting")
+        ? () => form.dispatchEvent(new Event("comment"))
+        : undefined,
       chooseFiles: () => attachments.input.click(),
       attach: (file) => attachments.add([file], false, true)[0],
       isUnpublished: (name) => attachments.isUnpublished(name),
@@ -89,7 +104,7 @@ export class Visual {
     try {
       this.field.value = this.editor.text();
     } catch (error) {
-      showState("Not saved", "Your last change cannot be written as Markdown. Undo it, or copy your text.");
+      showState("Not saved", "Your last change cannot be saved. Undo it, or copy your text.");
       return reportError(error);
     }
     this.known = this.present();
@@ -130,7 +145,7 @@ export class Visual {
     this.isComparing = false;
     // Done then waits for pkn, and compares again.
     if (words === undefined && (await hasStopped())) return this.field.form?.requestSubmit();
-    const advice = "would look different to readers. Change it, or switch to Markdown for a preview.";
+    const advice = "would look different to readers. Change it, or switch to “Plain text” for a preview.";
     if (words === null) publish();
     else
       this.refuse(words === undefined ? UNCHECKED : `${placeOf(words)} ${advice}`, "Publish anyway", publish);
@@ -215,7 +230,7 @@ export async function switching(form, attachments, together) {
       show(mode);
       entered = together?.enter(module, visual);
     } catch (error) {
-      attachments.say("The visual editor cannot open this text. You can edit its Markdown.");
+      attachments.say("The visual editor cannot open this text. You can edit it as plain text.");
       show("markdown");
       reportError(error);
     }

@@ -49,3 +49,10 @@ export function inCodeBlock(text, at) {
   }
   return Boolean(open);
 }
+
+/** @type {(form: Form, address: string, fields: Record<string, string> | string[][]) => Promise<any>} Post a question about the draft. */
+export async function ask(form, address, fields) {
+  const body = new URLSearchParams(fields);
+  body.set("token", form.elements.token.value);
+  return (await fetch(address, { method: "POST", body })).json();
+}

@@ -1,0 +1,131 @@
+// The highlights of commented passages. The daemon finds a passage in the draft's words, and typing takes it along.
+
+import type { Node } from "prosemirror-model";
+import { Plugin, PluginKey } from "prosemirror-state";
+import { Mapping } from "prosemirror-transform";
+import { Decoration, DecorationSet, type EditorView } from "prosemirror-view";
+import { isDiagram, isFrontMatter } from "./blocks.ts";
+import { redecorate } from "./hints.ts";
+import type { Span } from "./host.ts";
+import { schema } from "./markdown/index.ts";
+
+const SPACES = /[\s\p{Cc}]/gu;
+
+interface Anchor {
+  id: string;
+  from: number;
+  to: number;
+}
+
+interface Piece {
+  words: string;
+  pos: number;
+  isText: boolean;
+}
+
+/** List the words that readers get, with line feeds between blocks. Hidden comments are not among them. */
+function piecesOf(doc: Node, from = 0, to = doc.content.size): Piece[] {
+  const pieces: Piece[] = [];
+  doc.nodesBetween(from, to, (node, pos) => {
+    const { type, attrs, text, isText } = node;
+    const start = Math.max(from, pos);
+    const link = type === schema.nodes.wiki_link && !attrs.embed ? attrs.label || attrs.target : " ";
+    const words = (text?.slice(start - pos, to - pos) ?? link).replace(SPACES, " ");
+    pieces.push({ words: node.isBlock ? "\n" : words, pos: start, isText });
+    return !isFrontMatter(node) && !isDiagram(node);
+  });
+  return pieces;
+}
+
+const joined = (pieces: Piece[]) => pieces.map(({ words }) => words).join("");
+
+/** Find the positions of spans that count characters without white space. */
+function anchorsIn(pieces: Piece[], spans: [string, Span][]): Anchor[] {
+  const [starts, ends]: number[][] = [[], []];
+  for (const { words, pos, isText } of pieces) {
+    for (const { 0: letter, index } of words.matchAll(/\S/gu)) {
+      starts.push(isText ? pos + index : pos);
+      ends.push(isText ? pos + index + letter.length : pos + 1);
+    }
+  }
+  return spans.map(([id, [begin, end]]) => ({ id, from: starts[begin], to: ends[end - 1] }));
+}
+
+const mapped = (anchors: Anchor[], mapping: Mapping) =>
+  anchors
+    .map(({ id, from, to }) => ({ id, from: mapping.map(from, 1), to: mapping.map(to, -1) }))
+    .filter(({ from, to }) => from < to);
+
+const highlight = ({ id, from, to }: Anchor) =>
+  Decoration.inline(from, to, { nodeName: "mark", class: "anchor", "aria-details": id });
+
+export class Anchors {
+  /** Called after the text, the caret or the highlights have changed. */
+  onChanged = () => {};
+  private view!: EditorView;
+  /** The changes since the words that the daemon is searching. */
+  private since: Mapping | null = null;
+  private readonly key = new PluginKey<DecorationSet>("anchors");
+  private all: Anchor[] = [];
+
+  readonly plugin = new Plugin<DecorationSet>({
+    key: this.key,
+    state: {
+      init: () => {
+        [this.all, this.since] = [[], null];
+        return DecorationSet.empty;
+      },
+      apply: (tr, old) => {
+        this.since?.appendMapping(tr.mapping);
+        if (!tr.docChanged && !tr.getMeta(this.key)) return old;
+        this.all = tr.getMeta(this.key) ?? mapped(this.all, tr.mapping);
+        return DecorationSet.create(tr.doc, this.all.map(highlight));
+      },
+    },
+    props: { decorations: (state) => this.key.getState(state) },
+    view: (view) => {
+      this.view = view;
+      this.onChanged();
+      return { update: () => this.onChanged() };
+    },
+  });
+
+  has(id: string): boolean {
+    return this.all.some((one) => one.id === id);
+  }
+
+  /** Name the shortest passage around the caret. */
+  atCaret(): string | undefined {
+    const { head } = this.view.state.selection;
+    const around = this.all.filter(({ from, to }) => from <= head && head <= to);
+    return around.sort((one, other) => one.to - one.from - (other.to - other.from))[0]?.id;
+  }
+
+  /** Split the words at the selection. */
+  selected(): { before: string; quote: string; after: string } {
+    const { doc, selection } = this.view.state;
+    const words = (from: number, to?: number) => joined(piecesOf(doc, from, to)).trim();
+    return {
+      before: words(0, selection.from),
+      quote: words(selection.from, selection.to),
+      after: words(selection.to),
+    };
+  }
+
+  /** Highlight the passages of some threads. `find` is asked for those that have no highlight yet. */
+  async show(ids: string[], find: (words: string) => Promise<Record<string, Span>>): Promise<void> {
+    let added: Anchor[] = [];
+    if (!ids.every((id) => this.has(id))) {
+      const [pieces, since] = [piecesOf(this.view.state.doc), new Mapping()];
+      this.since = since;
+      try {
+        const spans = Object.entries(await find(joined(pieces))).filter(([id]) => !this.has(id));
+        if (this.since === since && spans.length) added = mapped(anchorsIn(pieces, spans), since);
+      } finally {
+        this.since = null;
+      }
+    }
+    const all = [...this.all, ...added].filter(({ id }) => ids.includes(id));
+    if (added.length || all.length !== this.all.length) redecorate(this.view, this.key, all);
+  }
+}

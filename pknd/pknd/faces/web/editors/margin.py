@@ -1,0 +1,82 @@
+"""The threads beside an editor, and their passages in its draft. Its words are never sent on."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.text.passages import Passages, Span
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, field
+from pknd.faces.web.pages.linked_texts import CommentLinks
+from pknd.faces.web.pages.threads import Said, Threads, threads
+from pknd.library.remarks.quotes import in_record
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/threads", _threads),
+        web.post("/items/{item}/passages", _passages),
+        web.post("/items/{item}/quotable", _quotable),
+    ]
+
+
+async def _item(request: web.Request) -> ItemDetail:
+    items = request.app[FACE].services.items
+    return await items.show(request.match_info["item"], fetch=False, timeout_s=0, page=1)
+
+
+async def _threads(request: web.Request) -> web.StreamResponse:
+    """Render the open threads. Accepting a suggestion changes the text, so those stay on the page."""
+    face, item = request.app[FACE], await _item(request)
+    near, beside = await face.speakers_of(item), dict[str, list[Said]]()
+    shown = (await threads(face, item, near, None)).shown
+    for said in shown:
+        if not said.comment.suggestion and (said.first == said.comment.id or said.first in beside):
+            beside.setdefault(said.first, []).append(said)
+    return face.render(
+        request,
+        "editor/threads.html",
+        here=f"/items/{item.item}",
+        item=item,
+        near=near,
+        answers=False,
+        threads=Threads((), (), (), beside, ()),
+        with_links=await CommentLinks.of(face, item),
+        stages=await face.services.deliveries.of_page(item),
+    )
+
+
+async def _passages(request: web.Request) -> web.StreamResponse:
+    """Find the threads' passages in a draft's words. The offsets count no white space."""
+    words, item = field(await request.app[FACE].form(request), "words"), await _item(request)
+
+    def find() -> dict[str, Span]:
+        text = Passages(words)
+        return {
+            f"thread-{comment.id}": text.without_spaces(span)
+            for comment in item.comments
+            if comment.quote and not comment.resolved and (span := text.find(in_record(comment.quote)))
+        }
+
+    return web.json_response(await asyncio.to_thread(find))
+
+
+async def _quotable(request: web.Request) -> web.StreamResponse:
+    """Name the published versions, if they have the selected words. A comment quotes nothing else."""
+    face = request.app[FACE]
+    fields, item = await face.form(request), await _item(request)
+    quote, before, after = (field(fields, name) for name in ("quote", "before", "after"))
+    try:
+        await face.services.remarks.quotes.take(
+            item.shown, CommentRequest("", quote=quote, before=before, after=after)
+        )
+    except DomainError as error:
+        if error.code not in (ErrorCode.CONFLICT, ErrorCode.BAD_REQUEST):
+            raise
+        return web.json_response({"base": ""})
+    return web.json_response({"base": " ".join(item.shown)})

@@ -1,0 +1,151 @@
+// A page's threads while it is edited. Their forms are sent from here, so the editor stays as it is.
+import { pulse } from "../workplace/pulse.js";
+import { typedIn } from "../workplace/view.js";
+import { ask, element, part } from "./tools.js";
+
+/** @import { Margin } from "./margin.js" */
+/** @import { Form } from "./tools.js" */
+
+/** The daemon tells equal words apart by so much of the text around them. */
+const CONTEXT_CHARS = 4000;
+const PAUSE_MS = 500;
+const UNSENT = "pkn did not take this. Your words are still here, so try again.";
+
+/** Wrap some work, so that all calls during one run make one next run. */
+function oneAtATime(/** @type {() => Promise<unknown>} */ work) {
+  let [isRunning, isWanted] = [false, false];
+  return async () => {
+    isWanted = true;
+    if (isRunning) return;
+    for (isRunning = true; isWanted; await new Promise((done) => setTimeout(done, PAUSE_MS))) {
+      isWanted = false;
+      // The top bar says when pkn does not answer, and its return asks again.
+      await work().catch(console.warn);
+    }
+    isRunning = false;
+  };
+}
+
+export class Threads {
+  /** @type {WeakMap<Element, string>} Each card's HTML, as the daemon sent it. */
+  sent = new WeakMap();
+  load = oneAtATime(() => this.fetchCards());
+  highlight = oneAtATime(() => this.findPassages());
+
+  /** @param {Form} form @param {Margin} margin @param {HTMLDialogElement} dialog */
+  constructor(form, margin, dialog) {
+    this.form = form;
+    this.margin = margin;
+    this.dialog = dialog;
+    this.asking = /** @type {Form} */ (part(dialog, "form"));
+    this.address = this.asking.action.replace(/comments$/, "");
+    for (const place of [margin.list, dialog]) place.addEventListener("submit", (event) => this.send(event));
+    dialog.addEventListener("reset", () => dialog.close());
+    dialog.addEventListener(
+      "keydown",
+      ({ key }) => key === "Escape" && !typedIn(dialog).length && dialog.close(),
+    );
+    form.addEventListener("comment", () => this.begin());
+    form.querySelector("[data-comment]")?.addEventListener("click", () => this.begin());
+    // An undo or a paste may bring a passage back.
+    for (const type of ["input", "switched"]) form.addEventListener(type, this.highlight);
+    document.addEventListener("pkn:changed", this.load);
+    pulse.addEventListener("back", this.load);
+    addEventListener("beforeunload", (event) => {
+      if (typedIn(margin.list).length || typedIn(dialog).length) event.preventDefault();
+    });
+    this.load();
+  }
+
+  async fetchCards() {
+    const answer = await fetch(`${this.address}threads`);
+    if (!answer.ok) return;
+    const fresh = element("template", { innerHTML: await answer.text() }).content;
+    for (const old of this.margin.cards())
+      if (!fresh.getElementById(old.id) && !typedIn(old).length) old.remove();
+    for (const card of [...fresh.children]) {
+      for (const link of card.querySelectorAll("a")) link.target = "_blank";
+      const [old, html] = [document.getElementById(card.id), card.innerHTML];
+      if (old && (this.sent.get(old) === html || old.querySelector("details[open]"))) continue;
+      // A half-written reply keeps its words and its caret.
+      if (old) for (const name of [":scope > p", ".talk"]) part(old, name).replaceWith(part(card, name));
+      else this.margin.add(card);
+      this.sent.set(old ?? card, html);
+    }
+    this.margin.update();
+    this.highlight();
+  }
+
+  async findPassages() {
+    const ids = this.margin
+      .cards()
+      .flatMap((card) => (card.querySelector(".quoted:not(:has([data-gone]))") ? card.id : []));
+    await this.margin
+      .editor()
+      ?.anchors.show(ids, (words) => ask(this.form, `${this.address}passages`, { words }));
+  }
+
+  selected() {
+    const { value, selectionStart, selectionEnd } = this.form.elements.text;
+    const { before, quote, after } = this.margin.editor()?.anchors.selected() ?? {
+      before: value.slice(0, selectionStart),
+      quote: value.slice(selectionStart, selectionEnd).trim(),
+      after: value.slice(selectionEnd),
+    };
+    return {
+      before: before.slice(-CONTEXT_CHARS),
+      quote: quote.slice(0, CONTEXT_CHARS),
+      after: after.slice(0, CONTEXT_CHARS),
+    };
+  }
+
+  // The form gets the selected words only if readers have them already.
+  async begin() {
+    const { dialog, asking } = this;
+    const words = this.selected();
+    // The writer may type at once, and sending waits for the answer.
+    const fill = (base = "", isKnown = false) => {
+      for (const [name, value] of Object.entries({ ...words, base }))
+        asking.elements[name].value = base && value;
+      part(dialog, "q").textContent = base && words.quote;
+      part(dialog, "[data-unquoted]").hidden = !isKnown || Boolean(base);
+    };
+    fill();
+    dialog.show();
+    asking.elements.text.focus({ preventScroll: true });
+    if (!words.quote) return;
+    this.checked = ask(this.form, `${this.address}quotable`, words).then(
+      ({ base }) => fill(base, true),
+      () => this.say(asking, "pkn does not answer, so this comment will be on the whole page."),
+    );
+  }
+
+  /** @param {Element} place @param {string} words */
+  say(place, words) {
+    place.querySelector(":scope > [role=alert]")?.remove();
+    if (words) place.append(element("p", { className: "remark warns", role: "alert" }, words));
+  }
+
+  async send(/** @type {SubmitEvent} */ event) {
+    event.preventDefault();
+    const form = /** @type {HTMLFormElement} */ (event.target);
+    if (form.ariaBusy) return;
+    form.ariaBusy = "true";
+    await this.checked;
+    const body = new FormData(form, event.submitter);
+    const headers = { Accept: "application/json" };
+    // Deleting answers with a redirect to the page.
+    const { saved, message } = await fetch(form.action, { method: "POST", body, headers, redirect: "manual" })
+      .then((answer) => (answer.type === "opaqueredirect" ? { saved: true, message: "" } : answer.json()))
+      .catch(() => ({ message: UNSENT }));
+    form.ariaBusy = null;
+    this.say(form, saved ? "" : message);
+    if (!saved) return;
+    this.margin.attachments.say(message);
+    form.reset();
+    form.closest("details")?.removeAttribute("open");
+    if (form === this.asking || body.has("mark"))
+      (this.margin.editor() ?? this.form.elements.text).focus({ preventScroll: true });
+    this.load();
+  }
+}

@@ -1,0 +1,131 @@
+"""Threads, mentions and pictures' sizes in the editor, as the writer and a colleague see them."""
+
+from __future__ import annotations
+
+import re
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+from PIL import Image
+from playwright.sync_api import Browser, Page, expect
+
+from tests.support.chromium import PASTE, go
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.photos import photo
+from tests.support.writing import caret_behind, done, markdown, select, tab, team_page, visual
+
+pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor"), pytest.mark.slow]
+
+TEXT = """# Laminating
+
+Two people 🙂 need three hours. Do not ask \\@Carlo about it.
+
+## Mould
+
+Wax it **three** times. The room must be warm before you start.
+
+## Resins
+
+| Resin | Tin |
+|---|---|
+| Slow | red |
+
+## Cure
+
+Seal the bag.
+"""
+
+
+def press(page: Page, name: str) -> None:
+    page.get_by_role("button", name=name, exact=True).first.click()
+
+
+def test_threads_stay_beside_a_draft_and_never_quote_it(chromium: Browser, tmp_path: Path) -> None:
+    anna, carlo = InsideNode("Anna", tmp_path), InsideNode("Carlo Rossi", tmp_path)
+    with running(anna, carlo):
+        item = team_page(TEXT, anna, carlo)
+        with tab(chromium, anna, f"items/{item}/edit") as page:
+            marks, threads = visual(page).locator("mark.anchor"), page.locator("aside.thread")
+            caret_behind(page, "hours.")
+            page.keyboard.insert_text(" Tell @Carlo Rossi @tomorrow, unripe plan.")
+            expect(visual(page).locator(".mention")).to_have_text(["@Carlo Rossi"])
+            expect(page.locator("nav.contents a")).to_have_text(["Mould", "Resins", "Cure"])
+            carlo.pkn("comment", item, "How warm?", "--quote", "The room must be warm")
+            settle()
+            expect(marks).to_have_text(["The room must be warm"])
+            caret_behind(page, "must be")
+            page.keyboard.type(" very")
+            expect(marks).to_have_text(["The room must be very warm"])
+            threads.get_by_label("Your reply").fill("Twenty degrees.")
+            carlo.pkn("comment", item, "Which bag?", "--quote", "the bag")
+            settle()
+            expect(marks).to_have_count(2)
+            press(page, "Reply")
+            expect(threads.first.locator(".said")).to_have_text(["How warm?", "Twenty degrees."])
+
+            for words, shown in ("Two people", "Two people"), ("unripe plan", "without them"):
+                select(page, words)
+                press(page, "Comment")
+                expect(page.get_by_role("dialog").get_by_text(shown)).to_be_visible()
+                page.keyboard.type("Really?")
+                press(page, "Send")
+                expect(page.get_by_role("dialog")).to_be_hidden()
+            expect(marks).to_have_text(["Two people", "The room must be very warm", "the bag"])
+
+            page.set_viewport_size({"width": 390, "height": 800})
+            marks.last.click()
+            expect(page.locator("aside.thread:visible .said")).to_have_text(["Which bag?"])
+            press(page, "Resolve")
+            expect(marks).to_have_count(2)
+            expect(markdown(page)).to_have_value(re.compile("very warm"))
+            press(page, "4 comments")
+            expect(page.locator("aside.thread:visible")).to_have_count(3)
+        settle()
+        seen = carlo.pkn("show", item)
+        assert (seen["versions"], "Twenty degrees." in str(seen), "unripe" in str(seen)) == (1, True, False)
+
+
+def test_a_picture_keeps_its_size_and_caption_for_colleagues(chromium: Browser, tmp_path: Path) -> None:
+    anna, carlo = InsideNode("Anna", tmp_path), InsideNode("Carlo", tmp_path)
+    with running(anna, carlo):
+        item = team_page(TEXT, anna, carlo)
+        Image.new("RGB", (900, 1800), "teal").save(upright := BytesIO(), "PNG")
+        edit = f"items/{item}/edit"
+        with tab(chromium, anna, edit) as hers, tab(chromium, carlo, edit) as his:
+            own, seen = (page.locator(".prose img[src^='/items/']") for page in (hers, his))
+            expect(hers.get_by_text("Carlo is editing too.")).to_be_visible()
+            caret_behind(hers, "about it.")
+            visual(hers).evaluate(PASTE, list(upright.getvalue()))
+            expect(own).to_have_js_property("height", 528)
+            own.click()
+            own.evaluate("picture => scrollBy(0, picture.getBoundingClientRect().top)")
+            hers.wait_for_function("() => document.querySelector('.format').getBoundingClientRect().top > 50")
+            hers.keyboard.press("-")
+            expect(seen).to_have_attribute("width", "200")
+            hers.locator(".grip").hover()
+            grip = hers.locator(".grip").bounding_box()
+            assert grip
+            hers.mouse.down()
+            hers.mouse.move(grip["x"] + grip["width"] / 2 + 100, grip["y"], steps=3)
+            hers.mouse.up()
+            expect(seen).to_have_attribute("width", "300")
+            press(hers, "Smaller")
+            press(hers, "Caption")
+            hers.get_by_label("Description").fill("kitchen")
+            press(hers, "Apply")
+            expect(his.locator("figcaption")).to_have_text("kitchen")
+            caret_behind(hers, "red")
+            visual(hers).evaluate(PASTE, list(photo("PNG", size=(64, 24))))
+            own.nth(1).click()
+            press(hers, "Larger")
+            done(hers)
+            settle()
+            go(his, his.url.partition("/edit")[0])
+            expect(his.locator("figure:has(img[width='236']) figcaption")).to_have_text("kitchen")
+            expect(his.locator("td img")).to_have_attribute("width", "128")
+        carlo.pkn("export", "markdown", str(tmp_path / "out"), "--team", "aero")
+        [exported] = (tmp_path / "out").rglob("*aminating*.md")
+        assert re.search(r'!\[kitchen\|236]\(\S+\.png "kitchen"\)', exported.read_text("utf-8"))
