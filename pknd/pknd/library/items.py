@@ -237,6 +237,8 @@ class Items:
             is_head = named.record.id in (*state.heads, *state.readable)
             if state.is_trashed and asked == EditRequest(restore=True) and is_head:
                 check_not_ended(state)
+                if state.circle is None and state.owner != view.me:
+                    raise DomainError(ErrorCode.NOT_YOURS, "only its author can restore it")
                 return named, asked, place_draft(db, state, Placement(trash=()))
             if asked.folder is not None and asked == EditRequest(folder=asked.folder):
                 check_may_edit(state, view)
@@ -311,14 +313,21 @@ class Items:
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self.deleting.several(request)
 
-    async def listed(self, wanted: ListFilter) -> ItemList:
+    async def listed(self, wanted: ListFilter, *, with_folders: bool = True) -> ItemList:
+        """List items. Without `with_folders`, the trash lacks those that went there with a folder."""
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> ItemList:
             if wanted.trash:
-                circles = view.circles if wanted.audience is None else [find_circle(view, wanted.audience).id]
+                circle = None if wanted.audience is None else find_circle(view, wanted.audience).id
                 return list_trash(
-                    db, circles, view, holders, limit=wanted.limit, before=_cursor(wanted.cursor)
+                    db,
+                    circle,
+                    view,
+                    holders,
+                    limit=wanted.limit,
+                    before=_cursor(wanted.cursor),
+                    with_folders=with_folders,
                 )
             found = (partial(unconfirmed, view=view) if wanted.unconfirmed else listed)(
                 db,

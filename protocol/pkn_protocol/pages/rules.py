@@ -352,7 +352,10 @@ def _placements(records: Sequence[Record], rights: Rights) -> tuple[Position, Tr
         if said.path is not None and may_change:
             placed = Position(record.time, record.id, said.path, said.rank)
         # Any writer of the circle may restore.
-        if said.trash is not None and rights.in_circle and (may_change or not said.trash):
+        may_trash = may_change or not said.trash
+        if not rights.in_circle:
+            may_trash = rights.governs(record) and bool(said.batch or not said.trash)
+        if said.trash is not None and may_trash:
             trash = Trash(record.time, record.id, record.author, said.trash)
     return placed, trash
 

@@ -6,6 +6,7 @@ Earlier programs keep this kind unread, so it has the form of an unknown kind he
 from __future__ import annotations
 
 from pkn_protocol.records import limits
+from pkn_protocol.records.batches import BATCH, batch_of
 from pkn_protocol.records.bodies import read_path, read_rank
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import Fields
@@ -30,7 +31,8 @@ class Placement:
     title: str | None = None
     """The title of `folder`; empty for none."""
     below: int | None = None
-    """The item moved with a whole folder. So many last names of `path` lie below that folder."""
+    """The item moved or was trashed with a folder. So many last names of its path lie below that folder."""
+    batch: bytes | None = None
 
 
 def read_placement(record: Record) -> Placement:
@@ -45,6 +47,7 @@ def read_placement(record: Record) -> Placement:
         fields.added("folder", read_path, limits.PATH_BYTES),
         "" if untitles else fields.added("title", Fields.text, limits.TITLE_BYTES),
         below if type(below) is int and 0 <= below <= MOST_LEVELS else None,
+        batch_of(record),
     )
 
 
@@ -58,5 +61,6 @@ def placement_fields(placement: Placement) -> dict[str, Value]:
         "folder": placement.folder,
         "title": placement.title,
         "below": placement.below,
+        BATCH: placement.batch,
     }
     return {name: value for name, value in fields.items() if value is not None}

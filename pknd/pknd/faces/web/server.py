@@ -26,7 +26,7 @@ from pknd.faces.web.pages import linked_texts, reading, remarks, sharing, shelf,
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
 from pknd.faces.web.settings import devices, machine, own_data, review, welcome
-from pknd.faces.web.teams import circles, collections, invitations, mailboxes, people
+from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
@@ -97,6 +97,7 @@ def all_routes() -> list[web.RouteDef]:
         circles,
         mailboxes,
         collections,
+        folders,
         invitations,
         machine,
         own_data,
@@ -118,6 +119,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
     middlewares = [guard, sidebar.with_sidebar, _errors_as_views, inbox.counted]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
     made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)
+    made.cleanup_ctx.append(folders.keep_runs)
     made.on_response_prepare.append(_with_headers)
     made.router.add_get("/static/{name:.+}", static_files.send)
     for route in routes:

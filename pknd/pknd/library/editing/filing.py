@@ -28,9 +28,9 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.store import Store
 
-_BATCH = 100
+_AT_ONCE = 100
 """Number of records stored in one transaction."""
-_AHEAD = "its last change is dated ahead of this machine's clock; check the clocks, or try again later"
+AHEAD = "its last change is dated ahead of this machine's clock; check the clocks, or try again later"
 
 
 @dataclass(slots=True)
@@ -66,11 +66,13 @@ def obstacle(state: ItemState, view: PeopleView) -> str | None:
 
 
 def file_items(
-    store: Store, publisher: Publisher, folders: Mapping[Cid, str]
+    store: Store, publisher: Publisher, folders: Mapping[Cid, str], batch: bytes | None = None
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
     """Move items into folders, in the default sort order. `folders` maps each item's id to a folder path."""
     return place_items(
-        store, publisher, {item: Placement(path=checked_folder(path)) for item, path in folders.items()}
+        store,
+        publisher,
+        {item: Placement(path=checked_folder(path), batch=batch) for item, path in folders.items()},
     )
 
 
@@ -87,18 +89,18 @@ async def place_items(
 
     def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
         return [
-            UnmovedItem(cid_text(one.item), one.wording.title, obstacle(one, publisher.people) or _AHEAD)
+            UnmovedItem(cid_text(one.item), one.wording.title, obstacle(one, publisher.people) or AHEAD)
             for one in (state_of(db, cid) for cid in items)
             if (one.path, one.position.rank) != (places[one.item].path, places[one.item].rank)
         ]
 
     done = 0
-    for batch in parts(list(places), _BATCH):
-        if drafts := await store.read(partial(plan, items=batch)):
+    for some in parts(list(places), _AT_ONCE):
+        if drafts := await store.read(partial(plan, items=some)):
             await publisher.write([], records=await publisher.sign(drafts))
-        for one in await store.read(partial(unmoved, items=batch)):
+        for one in await store.read(partial(unmoved, items=some)):
             yield one
-        done += len(batch)
+        done += len(some)
         yield Progress(done, len(places), "folders")
 
 
@@ -119,9 +121,9 @@ async def set_folders(
         return drafts
 
     notes = []
-    for batch in parts(list(folders), _BATCH):
-        if drafts := await store.read(partial(plan, keys=batch)):
+    for some in parts(list(folders), _AT_ONCE):
+        if drafts := await store.read(partial(plan, keys=some)):
             await publisher.write([], records=await publisher.sign(list(drafts.values())))
             for _, path in await store.read(partial(plan, keys=list(drafts))):
-                notes.append(f'the folder "{path[1:]}" keeps its title or position: {_AHEAD}')
+                notes.append(f'the folder "{path[1:]}" keeps its title or position: {AHEAD}')
     return notes

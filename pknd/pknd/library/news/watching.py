@@ -237,8 +237,12 @@ def _shown(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, now: int) 
     is_trashed = target.path != TOP and not has_items(db, target)
     if is_circle:
         circle = audience_label(view, target.tree)
-        label = TreeReader(db, Filter(audience=target.tree, now=now), None).folder(target.path).label
-        return Watched(label or circle, row.made, None, target.path, circle, trashed=is_trashed)
+        folder = TreeReader(db, Filter(audience=target.tree, now=now), None).folder(target.path)
+        return Watched(
+            folder.title or folder.name or circle, row.made, None, target.path, circle, trashed=is_trashed
+        )
     owner = parse_did_key(target.tree)
-    label, name = TreeReader(db, Filter(now=now), owner).folder(target.path).label, view.name(owner)[0]
-    return Watched(label or name, row.made, None, target.path, None, target.tree, name, is_trashed)
+    folder, name = TreeReader(db, Filter(now=now), owner).folder(target.path), view.name(owner)[0]
+    return Watched(
+        folder.title or folder.name or name, row.made, None, target.path, None, target.tree, name, is_trashed
+    )

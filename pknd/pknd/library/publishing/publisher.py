@@ -11,6 +11,7 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.rules import ATTACHED, MOVED
+from pkn_protocol.records.batches import BATCH
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey, seal_record
@@ -117,6 +118,17 @@ class Draft:
     cleaned: int | None = None
     """The new level, if the version erases words. Any other version repeats the level of its bases."""
     ended: str | None = None
+    batch: bytes | None = None  # shared by the versions of one import
+
+    @property
+    def extra(self) -> dict[str, Value]:
+        """The record's fields outside its body."""
+        fields: dict[str, Value] = {
+            ATTACHED: self.is_attached,
+            MOVED: self.is_notice,
+            BATCH: self.batch or False,
+        }
+        return {name: value for name, value in fields.items() if value}
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -260,7 +272,7 @@ class Publisher:
             captured.dated,
             draft.expires,
             time=time,
-            extra={ATTACHED: True} if draft.is_attached else {MOVED: True} if draft.is_notice else None,
+            extra=draft.extra or None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 

@@ -24,11 +24,13 @@ from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.base.folder_names import readable_name
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.editing.filing import place_items, set_folders
 from pknd.library.editing.moves import no_folder, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.folders import Folders
 from pknd.library.reading.recent_changes import Changes, changes_in
 from pknd.library.reading.whereabouts import note_of
 from pknd.library.references import find_item
@@ -91,6 +93,7 @@ class Collections:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
+        self.folders = Folders(env, publisher)
         self._known: tuple[object, _Levels] = None, {}
 
     def stamp(self) -> int:
@@ -220,7 +223,7 @@ class Collections:
             @cache
             def label(audience: str, path: str) -> str:
                 if audience not in circles:
-                    return split_path(path)[1]
+                    return readable_name(split_path(path)[1])
                 return self._reader(db, TreeRequest(audience)).folder(path).label
 
             return {

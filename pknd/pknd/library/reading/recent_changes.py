@@ -1,8 +1,9 @@
-"""The changes in a collection, one for each item: new, edited, moved, trashed or restored."""
+"""The changes in a collection, one for each item or batch, such as an edit or an import."""
 
 # ruff: noqa: S608
 from __future__ import annotations
 
+import posixpath
 import sqlite3
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -15,15 +16,18 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pknd.library.contents.document_excerpts import excerpt_here
+from pknd.library.reading.trash import batch_folder
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get
+from pknd.storage.store.records.places import last_change
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import outside_of
 
 ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
+IMPORTED = "imported"
 _MOST_RECORDS = 20
 """Maximum number of an item's latest records that are read to find its editors."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
@@ -39,6 +43,8 @@ class Change(NamedTuple):
     time: int
     is_moved: bool
     excerpt: str
+    batched: int = 0
+    """The number of items, if it stands for a batch. `title` is then that of a trashed folder."""
 
 
 class Changes(NamedTuple):
@@ -77,18 +83,57 @@ def changes_in(
         if is_by_time
         else "item_state CROSS JOIN record"
     )
+    columns = "record.item, time, record.rowid AS row, circle, batch, folder"
+    written = (
+        f"ON record.rowid = item_state.record WHERE live AND NOT attached AND {inside} AND received > ?"
+        f" AND (author <> ? OR state NOT NULL) AND {shown}"
+    )
     rows = db.execute(
-        f"SELECT item FROM (SELECT * FROM (SELECT record.item, time, record.rowid AS row FROM {tables}"
-        f" ON record.rowid = item_state.record WHERE live AND NOT attached AND {inside} AND received > ?"
-        f" AND (author <> ? OR state NOT NULL) AND {shown} ORDER BY time DESC, row DESC LIMIT ?)"
-        " UNION ALL SELECT record.item, time, record.rowid FROM record"
+        "SELECT item, count(DISTINCT item), min(folder), max(folder) FROM ("
+        f"SELECT * FROM (SELECT {columns} FROM {tables} {written} AND batch IS NULL"
+        " ORDER BY time DESC, row DESC LIMIT ?)"
+        f" UNION ALL SELECT {columns} FROM item_state CROSS JOIN record {written} AND batch NOT NULL"
+        f" UNION ALL SELECT {columns} FROM record"
         f" CROSS JOIN item_state USING (item) WHERE kind = '{PLACE}' AND understood AND NOT attached"
         f" AND {inside} AND received > ? AND author <> ? AND {_NOT_BLOCKED})"
-        " GROUP BY item ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
-        (*values, *limits, skip + limit + 1, *values, limit + 1, skip),
+        " GROUP BY coalesce(batch, item), circle ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
+        (*values, *limits, skip + limit + 1, *values, *limits, *values, limit + 1, skip),
     ).fetchall()
-    found = (_change(db, view, state_of(db, item), since) for (item,) in rows[:limit])
+    found = (
+        _change(db, view, state_of(db, item), since)
+        if count == 1
+        else _batch(
+            db, view, state_of(db, item), since, count, posixpath.commonpath([first or TOP, last or TOP])
+        )
+        for item, count, first, last in rows[:limit]
+    )
     return Changes(sorted(filter(None, found), key=lambda one: -one.time), len(rows) > limit)
+
+
+def _batch(
+    db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None, count: int, folder: str
+) -> Change | None:
+    """Describe a batch by one of its items."""
+    lead = get(db, state.lead or state.item)
+    if lead is None or (record := last_change(db, state, lead.record)) is None:
+        return None
+    if since is not None and (
+        record.author == view.me or record not in _records(db, state.item, "received > ?", since)
+    ):
+        return None
+    act = TRASHED if state.is_trashed else RESTORED if record.id == state.trash.id else IMPORTED
+    return Change(
+        cid_text(state.item),
+        batch_folder(db, state).label if state.is_trashed else "",
+        audience_label(view, state.audience or PUBLIC),
+        folder,
+        act,
+        (Contributor(*named(view, record.author), own=record.author == view.me),),
+        record.time,
+        is_moved=False,
+        excerpt="",
+        batched=count,
+    )
 
 
 def _change(db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None) -> Change | None:

@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
 from dataclasses import replace
 
 from pkn_protocol.control.summaries import Contributor, ItemList
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.paths import TOP, trail
+from pkn_protocol.records.places import read_placement
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import COLUMNS, held_of_row
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
+from pknd.storage.store.records.places import FRONT_NAMES, folder_key
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import AFTER_FRONTS, Folder
 
 
 def trasher(state: ItemState, view: PeopleView) -> Contributor | None:
@@ -20,21 +25,45 @@ def trasher(state: ItemState, view: PeopleView) -> Contributor | None:
     return None if person is None else Contributor(*named(view, person), own=person == view.me)
 
 
+def in_trash(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
+    """Make the condition on `item_state` for a circle's trash, or for all with the user's own."""
+    if circle is not None:
+        return "trashed IS NOT NULL AND circle = ?", [circle]
+    trees: list[object] = [*view.circles, view.me]
+    return f"trashed IS NOT NULL AND coalesce(circle, owner) IN ({','.join('?' * len(trees))})", trees
+
+
+def batch_folder(db: sqlite3.Connection, state: ItemState) -> Folder:
+    """Find the folder with which an item went to the trash. Its front page is there too."""
+    held, above = get(db, Cid(state.trash.id)), trail(state.path or TOP)
+    below = (read_placement(held.record).below if held else 0) or 0
+    path = above[max(len(above) - 1 - below, 0)]
+    fronts = db.execute(
+        "SELECT title FROM item_state WHERE circle IS ? AND folder = ? AND position < ?"
+        " AND batch = (SELECT batch FROM item_state WHERE item = ?) ORDER BY position",
+        (state.circle, folder_key(path), AFTER_FRONTS, state.item),
+    )
+    title = next((title for (title,) in fronts if title.casefold() not in FRONT_NAMES), "")
+    return Folder(path, setting_of(db, state.circle or OWN_TREE, path).title or title)
+
+
 def list_trash(
     db: sqlite3.Connection,
-    circles: Collection[str],
+    circle: str | None,
     view: PeopleView,
     holders: Holders,
     *,
     limit: int,
     before: tuple[int, int] | None,
+    with_folders: bool,
 ) -> ItemList:
-    """List the trashed items of `circles`, the latest first. `before` is the previous page's cursor."""
+    """List the trashed items, the latest first. `before` is the previous page's cursor."""
+    condition, values = in_trash(view, circle)
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
-        f" WHERE trashed IS NOT NULL AND circle IN ({','.join('?' * len(circles))})"
+        f" WHERE {condition} AND (? OR batch IS NULL)"
         " AND (trashed, record.rowid) < (?, ?) ORDER BY trashed DESC, record.rowid DESC LIMIT ?",
-        (*circles, *(before or (2**62, 0)), limit + 1),
+        (*values, with_folders, *(before or (2**62, 0)), limit + 1),
     ).fetchall()
     items, cursor = [], None
     for held in map(held_of_row, rows[:limit]):

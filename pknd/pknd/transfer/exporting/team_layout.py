@@ -143,7 +143,7 @@ class TeamLayout:
                     self._reader.front(child.path),
                 )
                 self._folders[child.path] = TeamFolder(setting.title, setting.rank)
-                yield self._line(margin, child.label, front.item if front else None)
+                yield self._line(margin, child.title or child.name, front.item if front else None)
                 yield from self._outline(child.path, f"{margin}  ")
             elif child.item in self.items:
                 if (

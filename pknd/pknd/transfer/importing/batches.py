@@ -15,7 +15,9 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
+from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
 from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
@@ -39,6 +41,8 @@ from pknd.transfer.importing.survey import Survey, failure
 BATCH = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
+_MOST_APART = 3
+"""A team's home lists so few imported files one by one."""
 
 
 @dataclass(slots=True)
@@ -84,6 +88,9 @@ class BatchWriter:
         self._run: int | None = None
         self._handles: dict[int, bytes] = {}
         self.done = Written()
+        for_teams = sum(name_in(one.audience) is not None for one in plans.values())
+        self.mark = env.random_bytes(MARK_BYTES) if for_teams > _MOST_APART else None
+        """The field `batch`, which is the same in all records of this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files. A full volume ends it; what is stored by then stays."""
@@ -190,7 +197,7 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
-            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number)))
+            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number), batch=self.mark))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             is_converted = survey.unfolded.conversions.is_page(survey.path(number))

@@ -271,8 +271,11 @@ class Importer:
                 yield progress
             books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
             is_named = request.pages and not planned.placing.nameless
-            ordering = order_tree(self._env, self._publisher, survey, books, since, makes_folders=is_named)
-            for work in (ordering, restore_wikis(self._env, self._publisher, unfolded)) if books else ():
+            ordering = order_tree(
+                self._env, self._publisher, survey, books, since, makes_folders=is_named, batch=writer.mark
+            )
+            wikis = restore_wikis(self._env, self._publisher, unfolded, writer.mark)
+            for work in (ordering, wikis) if books else ():
                 async with aclosing(work):
                     async for said in work:
                         if isinstance(said, Progress):

@@ -13,6 +13,7 @@ import os
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Container, Sequence
 from contextlib import aclosing
+from dataclasses import replace
 from difflib import SequenceMatcher
 from functools import cache, partial
 from hashlib import blake2b
@@ -72,6 +73,7 @@ async def order_tree(
     since: int,
     *,
     makes_folders: bool,
+    batch: bytes | None,
 ) -> AsyncGenerator[Progress | FileNote, None]:
     """Apply the navigations that an import has met below `roots`, after an import that began at `since`.
 
@@ -119,7 +121,7 @@ async def order_tree(
         pages = [one.page for one in entries if one.page]
         if makes_folders and len(pages) > _MOST_UNFILED and len({page.parent for page in pages}) == 1:
             async with aclosing(
-                file_items(store, publisher, await store.read(partial(sections, entries=entries)))
+                file_items(store, publisher, await store.read(partial(sections, entries=entries)), batch)
             ) as moves:
                 async for move in moves:
                     if isinstance(move, Progress):
@@ -130,7 +132,7 @@ async def order_tree(
         if (planned := await store.read(work)) is None:
             continue
         filing, applied, keys = planned
-        async with aclosing(apply_filing(store, publisher, filing)) as steps:
+        async with aclosing(apply_filing(store, publisher, filing, batch)) as steps:
             async for step in steps:
                 yield step
         for key in keys:
@@ -138,11 +140,12 @@ async def order_tree(
 
 
 async def apply_filing(
-    store: Store, publisher: Publisher, filing: Filing
+    store: Store, publisher: Publisher, filing: Filing, batch: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
     for said in await set_folders(store, publisher, filing.folders):
         yield FileNote(_NAVIGATION, said)
-    async with aclosing(place_items(store, publisher, filing.items)) as steps:
+    places = {item: replace(one, batch=batch) for item, one in filing.items.items()}
+    async with aclosing(place_items(store, publisher, places)) as steps:
         async for step in steps:
             if isinstance(step, Progress):
                 yield step

@@ -28,10 +28,10 @@ from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.unfolded import Unfolded
 
 SCAFFOLDING = OmissionKind(
-    "file of the site's scaffolding",
-    "files of the site's scaffolding",
+    "file for building a website",
+    "files for building a website",
     "left out of the tree",
-    "import one by its name if you need it",
+    "import one by itself if you need it",
 )
 _UNPUBLISHED = OmissionKind(
     "page that the site excludes",

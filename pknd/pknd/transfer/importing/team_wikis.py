@@ -43,14 +43,14 @@ _ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 async def restore_wikis(
-    env: Environment, publisher: Publisher, unfolded: Unfolded
+    env: Environment, publisher: Publisher, unfolded: Unfolded, batch: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
     for export in unfolded.exports:
         if (index := export.out.team) is None:
             continue
         pages = await env.store.read(partial(_stored, unfolded=unfolded, export=export, index=index))
         filing = await env.store.read(partial(_plan_tree, index=index, pages=pages))
-        async with aclosing(apply_filing(env.store, publisher, filing)) as steps:
+        async with aclosing(apply_filing(env.store, publisher, filing, batch)) as steps:
             async for step in steps:
                 yield step
         new_ids = {file.item: cid_text(state.item) for file, state in pages}

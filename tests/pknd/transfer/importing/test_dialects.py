@@ -66,3 +66,11 @@ def test_build_files_stay_out_of_a_wiki_of_any_generator(tmp_path):
     names = ["package.json", "vite.config.mts", "prices.json", "requirements.txt"]
     assert [one for one in names if Sites([tmp_path], as_pages=True).holds_back(tmp_path / one)] == names[:2]
     assert not Sites([tmp_path]).holds_back(tmp_path / "package.json")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_a_repositorys_tools_stay_out_and_a_guides_scripts_come_along(tmp_path, encoding):
+    (tmp_path / "package.json").write_text('{"scripts": {"test": "node ./bin/links.js"}}', encoding)
+    names = ["build.js", "Makefile", "bin/links.js", "prices.js", "build.md", "guide/build.js", "bin/vpn.sh"]
+    assert [one for one in names if Sites([tmp_path], as_pages=True).holds_back(tmp_path / one)] == names[:3]
+    assert not Sites([tmp_path / "build.js"], as_pages=True).holds_back(tmp_path / "build.js")

@@ -34,7 +34,8 @@ async def _trash(request: web.Request) -> web.StreamResponse:
         "trash.html",
         circle=name,
         circles={one.name: one for one in await face.circles()},
-        found=await face.services.items.listed(wanted),
+        found=await face.services.items.listed(wanted, with_folders=False),
+        folders=[] if wanted.cursor else await face.services.collections.folders.trashed(name or None),
         near=await face.speakers(),
     )
 

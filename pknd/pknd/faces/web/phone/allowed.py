@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 _READ = (
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
-    *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
+    *("/circle", "/mine", "/people/{person}", "/folder", "/folder/progress", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
     *("/items/{item}/pictures/{number}", "/items/{item}/threads", "/complete/folders"),
     *("/items/{item}/writers", "/items/{item}/live", "/pulse", "/drafts", "/drafts/file"),
@@ -23,7 +23,7 @@ _READ = (
 _FORMS = (
     "/write",
     "/watched",
-    "/move",
+    *("/move", "/folder/new", "/folder/trash"),
     *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask")),
 )
 _ACTS = (
@@ -31,7 +31,7 @@ _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),
-    *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
+    *("/preview", "/folder/restore", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )

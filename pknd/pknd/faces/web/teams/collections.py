@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from typing import Any
@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, quote
 from aiohttp import web
 
 from pkn_protocol.control.circles import Circle
-from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest
+from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest, UnmovedItem
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
@@ -62,20 +62,20 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     return context
 
 
-def _wanted(query: Mapping[str, str], near: Near) -> TreeRequest:
+def folder_request(query: Mapping[str, str], near: Near) -> TreeRequest:
     circle = query.get("circle") or None
     author = None if circle else query.get("author") or (near.me.id if near.me else None)
     return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.rows)
 
 
 async def _mine(request: web.Request) -> web.StreamResponse:
-    return go_to(f"/people/{_wanted({}, await request.app[FACE].speakers()).author}")
+    return go_to(f"/people/{folder_request({}, await request.app[FACE].speakers()).author}")
 
 
 async def _folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near = await face.speakers()
-    wanted = _wanted(request.query, near)
+    wanted = folder_request(request.query, near)
     context = await folder_context(face, wanted, near, skip=number(request.query, "skip"))
     folder = context["tree"].folder
     if folder.path != TOP and not folder.children:
@@ -88,7 +88,7 @@ async def _folder(request: web.Request) -> web.StreamResponse:
 async def _recent(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near = await face.speakers()
-    wanted = _wanted(request.query, near)
+    wanted = folder_request(request.query, near)
     tree = TreeView(await face.services.collections.branch(wanted), near)
     skip = number(request.query, "skip")
     recent = await recent_lines(face, wanted, limit=_CHANGES, skip=skip)
@@ -100,7 +100,7 @@ async def _recent(request: web.Request) -> web.StreamResponse:
 async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
     face = request.app[FACE]
     near, collections, item = await face.speakers(), face.services.collections, None
-    wanted = _wanted(request.query, near)
+    wanted = folder_request(request.query, near)
     if ref := request.query.get("item"):
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     around = item and await collections.branch_of(item.id, limit=_POSITIONS)
@@ -135,7 +135,7 @@ async def _move(request: web.Request) -> web.StreamResponse:
         plan = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
         return web.Response(status=307, headers={"Location": plan})
     near = await face.speakers()
-    wanted, collections = _wanted(request.query, near), face.services.collections
+    wanted, collections = folder_request(request.query, near), face.services.collections
     side, _, neighbour = field(form, "position").partition(":")
     folder = field(form, "folder") if "folder" in form else None
     # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
@@ -161,12 +161,7 @@ async def _move(request: web.Request) -> web.StreamResponse:
         if "viewed" in form:
             return web.json_response({"warnings": [sentence(error.message)]})
         return await _move_form(request, status=422, refusal=error, typed=form)
-    warnings = [
-        *done.notes,
-        *(f"“{one.title}” stays where it was: {one.reason}" for one in done.left[:_NAMED]),
-    ]
-    if done.left[_NAMED:]:
-        warnings.append(f"{len(done.left) - _NAMED} more stay there too")
+    warnings = [*done.notes, *left_behind(done.left)]
     if "viewed" in form:
         onward = await _onward(face, near, field(form, "viewed"), done.to)
         if onward is not None:
@@ -174,19 +169,24 @@ async def _move(request: web.Request) -> web.StreamResponse:
         return web.json_response({"to": done.to, "onward": onward, "warnings": [*map(sentence, warnings)]})
     if item:
         return face.saved(request, f"/items/{quote(item, safe='')}", warnings)
-    return face.saved(request, (await _first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+    return face.saved(request, (await first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+
+
+def left_behind(left: Sequence[UnmovedItem]) -> list[str]:
+    named = [f"“{one.title}” stays where it was: {one.reason}" for one in left[:_NAMED]]
+    return [*named, f"{len(left) - _NAMED} more stay there too"] if left[_NAMED:] else named
 
 
 async def _onward(face: Face, near: Near, viewed: str, to: str) -> str | None:
     """Find another address for the view of a folder that has moved, or has lost its last item."""
     if not viewed.startswith("/folder?"):
         return None
-    wanted = _wanted(dict(parse_qsl(viewed.partition("?")[2])), near)
-    path, address = await _first_folder(face, near, wanted, wanted.folder, to)
+    wanted = folder_request(dict(parse_qsl(viewed.partition("?")[2])), near)
+    path, address = await first_folder(face, near, wanted, wanted.folder, to)
     return None if path == wanted.folder else address
 
 
-async def _first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
+async def first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
     """Choose the first of some folders that exists, or else the top. Return its path and its address."""
     for path in (*paths, TOP):
         tree = TreeView(await face.services.collections.branch(replace(wanted, folder=path, limit=1)), near)

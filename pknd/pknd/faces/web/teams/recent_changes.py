@@ -33,7 +33,7 @@ async def recent_lines(
     changes = await collections.changes(wanted, since=since, skip=skip, limit=limit)
     groups: dict[object, list[Change]] = {}
     for one in changes.found:
-        is_alone = since is None or one.act == EDITED
+        is_alone = since is None or one.act == EDITED or one.batched
         act = one.act, one.people, one.audience, one.act == MOVED and one.folder.split("/")[1]
         groups.setdefault(one.id if is_alone else act, []).append(one)
     shown: list[tuple[Change, int]] = []

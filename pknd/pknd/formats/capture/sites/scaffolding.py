@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
 from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, Layout
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS
 from pknd.formats.capture.sites.site import MARKDOWN
+from pknd.formats.capture.sites.sources import first_of, text_at
 
 _BUILD_FILE = re.compile(
     r"package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|bun\.lockb?|[tj]sconfig\.json"
@@ -16,6 +18,13 @@ _BUILD_FILE = re.compile(
     r"|(?:_config|mkdocs)\.ya?ml|_redirects|_headers|CODEOWNERS|CNAME|robots\.txt|favicon\.ico"
 )
 """Names that only tools use, whichever generator builds the site."""
+_TOOL = re.compile(
+    r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
+    r"|(?:Make|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
+)
+"""Names of tools at the top of a repository. Elsewhere they may be a guide's examples."""
+_REPOSITORY = (".git", ".github", ".gitignore", "package.json", "Gemfile", "pyproject.toml")
+_SCRIPTS = (".js", ".mjs", ".cjs", ".ts", ".sh", ".py")
 _NAMES = frozenset({*FOLDER_ORDERS, "Makefile", "make.bat", "Dockerfile", "_navbar.md"})
 _BUILT = (Generator.MKDOCS, Generator.DOCUSAURUS, Generator.SPHINX)
 _CODE = frozenset(
@@ -39,6 +48,8 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
         return True
     if (as_pages or layout.generator is not Generator.NONE) and _BUILD_FILE.fullmatch(name):
         return True
+    if as_pages and _is_tool(path):
+        return True
     if not as_pages or layout.generator is Generator.NONE:
         return as_pages and name in FOLDER_ORDERS
     if name in _NAMES or (name.startswith("requirements") and suffix in (".txt", ".in")):
@@ -55,3 +66,20 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
     is_outside = not path.is_relative_to(layout.docs)
     is_theme = any(one in _THEMES and (is_outside or one[0] == "_" or one == "overrides") for one in folders)
     return suffix in _CODE or is_theme or (suffix in _SETTINGS and (is_outside or path.parent == layout.docs))
+
+
+def _is_tool(path: Path) -> bool:
+    """Tell whether a repository runs a file: by its name, or by a `package.json` beside or just above it."""
+    if _TOOL.fullmatch(path.name) and first_of(path.parent, _REPOSITORY):
+        return True
+    return path.suffix in _SCRIPTS and any(
+        path.relative_to(top).as_posix() in _run_by(top) for top in path.parents[:2]
+    )
+
+
+def _run_by(folder: Path) -> set[str]:
+    try:
+        commands = " ".join(json.loads(text_at(folder / "package.json"))["scripts"].values())
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return set()
+    return {word.removeprefix("./") for word in re.findall(r"[\w./-]+", commands)}

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.batches import batch_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
@@ -29,9 +30,9 @@ _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
-    " picture, attached, trashed, ended, state)"
+    " picture, attached, trashed, ended, batch, state)"
 )
-_WIDTH = 15
+_WIDTH = 16
 
 
 @value_class
@@ -90,7 +91,10 @@ def position_of(rank: str | None, name: str) -> str:
 
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
-    rows = [(*_row(row, first_state(record, named=False), item), None) for row, record, item in items]
+    rows = [
+        (*_row(row, first_state(record, named=False), item), _batch(record), None)
+        for row, record, item in items
+    ]
     insert_rows(db, _INSERT, _WIDTH, rows)
     _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
 
@@ -100,8 +104,28 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> No
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
-        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), packed(state))])
+        batch = _batch(last_change(db, state, lead.record))
+        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), batch, packed(state))])
         _attach_pictures(db, _pictures_about(lead.record, item))
+
+
+def last_change(db: sqlite3.Connection, state: ItemState, lead: Record) -> Record | None:
+    """Find the record that last wrote, moved, trashed or restored an item. Concurrent edits have none."""
+    changes: list[tuple[int, bytes]] = [(lead.time, lead.id)]
+    if not state.trash.heads:
+        changes.append((state.trash.time, state.trash.id))
+    if isinstance(lead.body, Item) and (lead.body.path or TOP) != (state.path or TOP):
+        changes.append((state.position.time, state.position.id))
+    last = state.trash.id if state.is_trashed else max(changes)[1]
+    if last == lead.id:
+        return lead if len(state.heads) == 1 else None
+    held = None if state.ended else get(db, Cid(last))
+    return None if held is None else held.record
+
+
+def _batch(record: Record | None) -> bytes | None:
+    # With the author, so that no change can hide in a colleague's batch.
+    return batch + record.author if record and (batch := batch_of(record)) else None
 
 
 def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:

@@ -10,6 +10,7 @@ from typing import NamedTuple, TypeAlias
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_RANK, TOP
 from pkn_protocol.records.rosters import name_in
+from pknd.base.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
 from pknd.storage.store.records.lookup import Filter, filter_clauses
 from pknd.storage.store.records.places import (
@@ -23,7 +24,7 @@ from pknd.storage.store.records.places import (
 )
 from pknd.storage.store.settings import OWNER
 
-_AFTER_FRONTS = f"{RANKED}{FRONT_RANK}!"
+AFTER_FRONTS = f"{RANKED}{FRONT_RANK}!"
 """All possible front pages have a lesser `position`."""
 
 
@@ -60,7 +61,7 @@ class Folder(NamedTuple):
 
     @property
     def label(self) -> str:
-        return self.title or self.name
+        return self.title or readable_name(self.name)
 
 
 Child: TypeAlias = Entry | Folder
@@ -164,7 +165,7 @@ class TreeReader:
         rows = self._db.execute(
             f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
             f" AND folder = ? AND position {side} ? ORDER BY position, item_state.item LIMIT ?",
-            (*self._values, folder_key(folder), _AFTER_FRONTS, limit),
+            (*self._values, folder_key(folder), AFTER_FRONTS, limit),
         )
         return [
             Entry._make((*row, rank == FRONT_RANK or position.startswith(FRONT), rank or None))

@@ -1,0 +1,29 @@
+"""Spelling of a folder's name for people: "team-norms" reads "Team norms"."""
+
+from __future__ import annotations
+
+import re
+
+_SLUG = re.compile(r"[^\W_]+(?:[-_ ][^\W_]+)*")
+_SEPARATOR = re.compile(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
+"""A hyphen stays in a date, and after one letter as in "e-mail"."""
+_ABBREVIATIONS = re.compile(
+    r"(adr|api|faq|kpi|nda|okr|pdf|rfc|sdk|sla|sop)s?"
+    r"|ai|aws|ceo|ci|cli|crm|css|cto|eu|gdpr|hr|html|iso|pr|qa|seo|sql|sre|sso|ui|uk|usa|ux|vpn|q[1-4]"
+)
+_LEADING = ("it", "us")
+"""Abbreviations only as the first word, unlike in "about-us"."""
+
+
+def readable_name(name: str) -> str:
+    """Spell a name in lower case as words. One with capitals, dots or other signs stays as it is."""
+    if not (name.islower() and _SLUG.fullmatch(name)):
+        return name
+    first, *others = map(_spelled, _SEPARATOR.split(name))
+    return " ".join((first.upper() if first in _LEADING else first[:1].title() + first[1:], *others))
+
+
+def _spelled(word: str) -> str:
+    found = _ABBREVIATIONS.fullmatch(word)
+    capitals = len(found[1] or word) if found else 0
+    return word[:capitals].upper() + word[capitals:]

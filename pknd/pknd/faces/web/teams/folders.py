@@ -1,0 +1,152 @@
+"""Making a folder, moving one to the trash and restoring it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import aclosing
+
+from aiohttp import web
+from cachetools import LRUCache
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.collections import TreeRequest, UnmovedItem
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.work import Progress
+from pkn_protocol.records.paths import trail
+from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks
+from pknd.faces.control.replies import CLOSE_SECONDS
+from pknd.faces.web.common.trees import TreeView
+from pknd.faces.web.face import FACE, digest, field, go_to
+from pknd.faces.web.teams.collections import first_folder, folder_request, left_behind
+from pknd.library.reading.folders import NAME_CHARS
+
+_WAIT_SECONDS = 0.5
+"""A small folder is done by then, and needs no view of its progress."""
+_MOST_RUNS = 16
+
+
+class _Run:
+    """A folder on its way into the trash or out of it. It goes on if the browser leaves."""
+
+    def __init__(
+        self, heading: str, outcome: str, folder: TreeRequest, total: int, left: Sequence[UnmovedItem] = ()
+    ) -> None:
+        self.heading, self.outcome, self.folder = heading, outcome, folder
+        self.progress, self.moved, self.left = Progress(0, total), total, list(left)
+
+    async def follow(self, steps: AsyncGenerator[Progress | UnmovedItem, None]) -> None:
+        async with aclosing(steps):
+            async for step in steps:
+                if isinstance(step, Progress):
+                    self.progress = step
+                else:
+                    self.moved -= 1
+                    self.left.append(step)
+
+
+_TASKS = web.AppKey("folder tasks", Tasks)
+_RUNS: web.AppKey[LRUCache[str, tuple[_Run, asyncio.Task[None]]]] = web.AppKey("folder runs")
+
+
+async def keep_runs(app: web.Application) -> AsyncIterator[None]:
+    app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MOST_RUNS)
+    yield
+    await app[_TASKS].stop(grace=CLOSE_SECONDS, patience=CLOSE_SECONDS)
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/folder/new", _new),
+        web.post("/folder/new", _new),
+        web.get("/folder/trash", _trash),
+        web.post("/folder/trash", _trash),
+        web.post("/folder/restore", _restore),
+        web.get("/folder/progress", _progress),
+    ]
+
+
+async def _tree(request: web.Request) -> TreeView:
+    face = request.app[FACE]
+    near = await face.speakers()
+    tree = TreeView(await face.services.collections.branch(folder_request(request.query, near)), near)
+    if not tree.is_writable:
+        raise DomainError(ErrorCode.NOT_YOURS, "you can only read here, so you cannot change folders")
+    return tree
+
+
+async def _new(request: web.Request) -> web.StreamResponse:
+    face, tree, name, refusal = request.app[FACE], await _tree(request), "", None
+    if request.method == "POST":
+        name = field(await face.form(request), "name")
+        try:
+            return go_to(
+                tree.address(
+                    await face.services.collections.folders.make(tree.circle, tree.folder.path, name)
+                )
+            )
+        except DomainError as error:
+            refusal = error
+    return face.render(
+        request,
+        "collection/new.html",
+        status=422 if refusal else 200,
+        tree=tree,
+        name=name,
+        refusal=refusal,
+        most=NAME_CHARS,
+    )
+
+
+async def _trash(request: web.Request) -> web.StreamResponse:
+    """Show the plan. Its form carries it out, unless the folder has other pages by then."""
+    face, tree = request.app[FACE], await _tree(request)
+    seen = field(await face.form(request), "shown") if request.method == "POST" else None
+    folders = face.services.collections.folders
+    plan = await folders.plan_trash(tree.circle, tree.folder.path)
+    shown = digest(sorted(one.item for one in plan.going))
+    if seen != shown:
+        return face.render(
+            request, "collection/trash.html", tree=tree, plan=plan, shown=shown, has_changed=seen is not None
+        )
+    label, wanted = tree.folder.label, folder_request(request.query, await face.speakers())
+    run = _Run(
+        f"Moving {label} to the trash", f"of “{label}” went to the trash", wanted, len(plan.going), plan.left
+    )
+    return _begin(request, run, folders.trash(plan))
+
+
+async def _restore(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    folders = face.services.collections.folders
+    found, items = await folders.find_trashed(field(await face.form(request), "key"))
+    wanted = folder_request({"circle": found.circle or "", "path": found.path}, await face.speakers())
+    run = _Run(f"Restoring {found.label}", "came back from the trash", wanted, len(items))
+    return _begin(request, run, folders.restore(items))
+
+
+def _begin(
+    request: web.Request, run: _Run, steps: AsyncGenerator[Progress | UnmovedItem, None]
+) -> web.Response:
+    key = request.app[FACE].random_bytes(8).hex()
+    request.app[_RUNS][key] = run, request.app[_TASKS].begin(run.follow(steps))
+    return go_to(f"/folder/progress?key={key}")
+
+
+async def _progress(request: web.Request) -> web.StreamResponse:
+    face, runs, key = request.app[FACE], request.app[_RUNS], request.query.get("key", "")
+    if key not in runs:
+        return go_to("/trash")
+    run, task = runs[key]
+    await asyncio.wait([task], timeout=_WAIT_SECONDS)
+    if not task.done():
+        response = face.render(request, "collection/progress.html", run=run)
+        response.headers["Refresh"] = "1"
+        return response
+    runs.pop(key, None)
+    task.result()
+    _, address = await first_folder(
+        face, await face.speakers(), run.folder, *reversed(trail(run.folder.folder))
+    )
+    return face.saved(request, address, [f"{count(run.moved, 'page')} {run.outcome}", *left_behind(run.left)])

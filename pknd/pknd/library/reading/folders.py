@@ -1,0 +1,250 @@
+"""Whole folders: making one, moving one to the trash, and restoring it.
+
+A folder exists while it holds an item. So a new one is an empty front page, and one in the trash is the items
+of one batch (SPEC, Pages, Batches).
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from pkn_protocol.control.collections import UnmovedItem
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.control.work import Progress
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.batches import BATCH_BYTES
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.paths import TOP, UNFIT, names_in
+from pkn_protocol.records.places import Placement
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.library.editing.filing import AHEAD, obstacle, set_folders
+from pknd.library.editing.moves import no_folder
+from pknd.library.editing.placing import place_draft
+from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
+from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.shelf import PINS, TEMPLATES
+from pknd.library.reading.trash import batch_folder, in_trash, trasher
+from pknd.social.circles.read_only import check_writer
+from pknd.social.trust.audiences import audience_label, find_circle
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
+from pknd.storage.store.records.lookup import LINKING, VISIBLE, Filter
+from pknd.storage.store.records.sign_offs import sign_offs_on
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import TreeReader
+from pknd.storage.store.rows import parts
+from pknd.storage.store.sources.source_files import sources_of
+
+NAME_CHARS = 100
+"""A new folder's name must fit into a title, in any script."""
+_AT_ONCE = 100
+"""Number of records stored in one transaction."""
+_MOST_NAMED = 100
+
+
+class TrashPlan(NamedTuple):
+    """The items that go to the trash with a folder, and those that are `left` in it.
+
+    The counts are of items that go. `linking` has the titles of other pages that link to them.
+    """
+
+    path: str
+    going: list[ItemState]
+    left: list[UnmovedItem]
+    linking: list[str]
+    files: int
+    signed: int
+    marked: int
+    from_disk: int
+    shared: int
+
+
+class TrashedFolder(NamedTuple):
+    """`named` has the ids and titles of the first of its `pages`."""
+
+    key: str
+    circle: str | None
+    path: str
+    label: str
+    pages: int
+    named: list[tuple[str, str]]
+    trashed: int
+    trashed_by: Contributor | None
+
+
+class Folders:
+    """Service for the folders of a circle, or of the user's own tree if `circle` is None."""
+
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
+
+    async def make(self, circle: str | None, parent: str, name: str) -> str:
+        """Make a folder, and return its path."""
+        tree, name, parent = self._writable(circle), " ".join(name.split()), checked_folder(parent)
+        if not name.strip(".") or len(name) > NAME_CHARS:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"a folder needs a name of up to {NAME_CHARS} letters")
+        path = checked_folder(f"{parent}/{UNFIT.sub('-', name).replace('/', '-')}")
+        for one in await self._env.store.read(lambda db: self._reader(db, tree).folders(parent)):
+            if one.path.casefold() == path.casefold() or one.label.casefold() == name.casefold():
+                message = f"the folder “{one.label}” has this name already"
+                raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
+        # Every release takes a file of this name for the front page.
+        kind = ItemKind.PAGE if circle else ItemKind.NOTE
+        front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name="README.md")
+        await self._publisher.publish([Draft(front, tree, path=path)])
+        # An earlier folder at this path may have left its title.
+        await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
+        return path
+
+    async def plan_trash(self, circle: str | None, folder: str) -> TrashPlan:
+        tree, path = self._writable(circle), checked_folder(folder)
+        if path == TOP:
+            raise DomainError(ErrorCode.BAD_REQUEST, "only a folder can go into the trash", "open one first")
+        return await self._env.store.read(partial(self._plan, tree=tree, path=path))
+
+    def trash(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        """Carry out a plan. Yield progress, and each further item that stays."""
+        batch, depth = self._env.random_bytes(BATCH_BYTES), len(names_in(plan.path))
+        return self._write(
+            {
+                one.item: Placement(one.heads, below=len(names_in(one.path or TOP)) - depth, batch=batch)
+                for one in plan.going
+            }
+        )
+
+    async def trashed(self, circle: str | None) -> list[TrashedFolder]:
+        """List the folders in a circle's trash, or in any, the latest first."""
+        view = self._publisher.people
+        audience = None if circle is None else find_circle(view, circle).id
+        return await self._env.store.read(
+            lambda db: [self._described(db, key, items) for key, items in self._batches(db, audience).items()]
+        )
+
+    async def find_trashed(self, key: str) -> tuple[TrashedFolder, list[Cid]]:
+        """Find a folder that the user may restore, with all its items."""
+
+        def work(db: sqlite3.Connection) -> tuple[TrashedFolder, list[Cid]]:
+            if (items := self._batches(db, None).get(key)) is None:
+                raise DomainError(ErrorCode.NO_SUCH_FOLDER, "this folder is no longer in the trash")
+            check_writer(self._publisher.people, state_of(db, items[0]).circle)
+            return self._described(db, key, items), items
+
+        return await self._env.store.read(work)
+
+    def restore(self, items: Iterable[Cid]) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        return self._write(
+            dict.fromkeys(items, Placement(trash=(), batch=self._env.random_bytes(BATCH_BYTES)))
+        )
+
+    async def _write(self, places: Mapping[Cid, Placement]) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        def drafts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[RecordDraft]:
+            states = (state_of(db, item) for item in items)
+            return [place_draft(db, one, places[one.item]) for one in states if one.heads]
+
+        def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
+            return [
+                _left(one, "it has just changed" if one.trash.heads == places[one.item].trash else AHEAD)
+                for one in (state_of(db, item) for item in items)
+                if one.heads and one.is_trashed != bool(places[one.item].trash)
+            ]
+
+        store, publisher = self._env.store, self._publisher
+        for number, items in enumerate(parts(list(places), _AT_ONCE)):
+            yield Progress(number * _AT_ONCE, len(places))
+            await publisher.write(
+                [], records=await publisher.sign(await store.read(partial(drafts, items=items)))
+            )
+            for one in await store.read(partial(unmoved, items=items)):
+                yield one
+
+    def _plan(self, db: sqlite3.Connection, tree: str, path: str) -> TrashPlan:
+        going, left = dict[Cid, ItemState](), list[UnmovedItem]()
+        for state in (state_of(db, item) for item in self._reader(db, tree).items_below(path)):
+            if state.is_trashed:
+                continue
+            if reason := obstacle(state, self._publisher.people):
+                left.append(_left(state, reason))
+            else:
+                going[state.item] = state
+        if not (going or left):
+            raise no_folder(path)
+        linking: dict[Cid, str] = {}
+        for state in list(going.values()):
+            pages = _linking(db, state.item, going)
+            # Attached pictures are no part of the tree. One that was added by itself may be shown as well.
+            if (
+                pages
+                and db.execute(
+                    "SELECT 1 FROM item_state WHERE item = ? AND picture", (state.item,)
+                ).fetchone()
+            ):
+                left.append(_left(going.pop(state.item), f"“{min(pages.values())}” shows it"))
+            else:
+                linking |= pages
+        return TrashPlan(
+            path,
+            list(going.values()),
+            left,
+            sorted(linking.values()),
+            files=sum(one.kind == "file" for one in going.values()),
+            signed=sum(bool(sign_offs_on(db, item)) for item in going),
+            marked=sum(
+                any(setting_of(db, tree, f"{mark}/{cid_text(item)}").title for mark in (PINS, TEMPLATES))
+                for item in going
+            ),
+            from_disk=sum(any(os.path.lexists(one.path) for one in sources_of(db, item)) for item in going),
+            shared=sum(one.circle is None and one.audience != PRIVATE for one in going.values()),
+        )
+
+    def _batches(self, db: sqlite3.Connection, circle: str | None) -> dict[str, list[Cid]]:
+        condition, values = in_trash(self._publisher.people, circle)
+        query = f"SELECT circle, batch, item FROM item_state WHERE {condition} AND batch NOT NULL"  # noqa: S608
+        found: dict[str, list[Cid]] = {}
+        for tree, batch, item in db.execute(f"{query} ORDER BY trashed DESC", values):
+            found.setdefault(f"{batch[:BATCH_BYTES].hex()}{tree or ''}", []).append(item)
+        return found
+
+    def _described(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
+        view, states = self._publisher.people, [state_of(db, item) for item in reversed(items[-_MOST_NAMED:])]
+        first = states[0]
+        folder = batch_folder(db, first)
+        return TrashedFolder(
+            key,
+            first.circle and audience_label(view, first.circle),
+            folder.path,
+            folder.label,
+            len(items),
+            [(cid_text(one.item), one.wording.title) for one in states],
+            first.trash.time,
+            trasher(first, view),
+        )
+
+    def _writable(self, circle: str | None) -> str:
+        tree = OWN_TREE if circle is None else find_circle(self._publisher.people, circle).id
+        check_writer(self._publisher.people, tree)
+        return tree
+
+    def _reader(self, db: sqlite3.Connection, tree: str) -> TreeReader:
+        view, now = self._publisher.people, self._env.now()
+        if tree == OWN_TREE:
+            return TreeReader(db, Filter(now=now), view.me, view.circles)
+        return TreeReader(db, Filter(audience=tree, now=now), None)
+
+
+def _left(state: ItemState, reason: str) -> UnmovedItem:
+    return UnmovedItem(cid_text(state.item), state.wording.title, reason)
+
+
+def _linking(db: sqlite3.Connection, item: Cid, going: Container[Cid]) -> dict[Cid, str]:
+    """Find the titles of the pages that stay and link to an item."""
+    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
+    pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in going)
+    return {one.item: one.wording.title for one in pages if one.heads and not one.is_attached}

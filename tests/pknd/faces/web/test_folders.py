@@ -1,0 +1,153 @@
+"""Making, trashing and restoring folders in the browser, and an import on the team's home."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.sign_offs import SignRequest
+from pkn_protocol.control.work import RetractRequest
+from pknd.base.folder_names import readable_name
+from tests.support.authoring import seen
+from tests.support.folders import imported, write
+from tests.support.inside import Inside
+from tests.support.machines import meet
+from tests.support.page import Browser, browser_of, part_of
+from tests.support.settling import settle
+from tests.support.wiki import change, wiki
+
+HR = "circle=aero&path=/hr"
+
+
+async def add(person: Inside, text: str, folder: str = "hr", kind: Kind = Kind.PAGE, to: str = "aero") -> str:
+    made = await person.daemon.library.items.publish(
+        PublishRequest(text=f"# {text}\n", kind=kind, audience=to, folder=folder)
+    )
+    await settle()
+    return made.item
+
+
+async def titles(person: Inside, circle: str | None = "aero") -> set[str]:
+    await settle()
+    return {one.title for one in (await person.daemon.library.collections.tree(TreeRequest(circle))).entries}
+
+
+async def value(browser: Browser, address: str, name: str) -> str:
+    [found] = re.findall(f'name="{name}" value="(.*?)"', (await browser.get(address))[1])
+    return str(found)
+
+
+async def trash(browser: Browser, folder: str = HR) -> None:
+    address = f"/folder/trash?{folder}"
+    assert (await browser.send(address, shown=await value(browser, address, "shown")))[0] == 200
+    await settle()
+
+
+async def restore(browser: Browser) -> None:
+    assert (await browser.send("/folder/restore", key=await value(browser, "/trash", "key")))[0] == 200
+    await settle()
+
+
+async def changes(browser: Browser) -> list[str]:
+    await settle()
+    lines = part_of((await browser.get("/circle?name=aero"))[1], "changes").iterfind(".//li/div")
+    return [" ".join(one.text_content().split()) for one in lines]
+
+
+def test_a_folders_name_reads_as_words() -> None:
+    names = {"communities-of-practice": "Communities of practice", "it": "IT", "about-us": "About us"}
+    names |= {"hr_faqs": "HR FAQs", "2026-01-05-offsite": "2026-01-05 offsite", "e-mail": "E-mail"}
+    names |= {"über-uns": "Über uns"} | {one: one for one in ("iOS-apps", "node.js", "_drafts", "会议", "")}
+    assert {one: readable_name(one) for one in names} == names
+
+
+@pytest.mark.slow
+async def test_a_folder_is_made_trashed_and_restored_in_each_kind_of_tree(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest(people=("Ben",)))
+        for circle, reader in ((None, ann), ("aero", ben), ("board", ben)):
+            tree = f"circle={circle or ''}"
+            assert "No pages yet" in (await browser.send(f"/folder/new?{tree}", name="Q1/Q2 #private"))[1]
+            for name in ("q1/q2 #PRIVATE", " ", ".."):
+                assert (await browser.send(f"/folder/new?{tree}", name=name))[0] == 422
+            plan = await add(ann, "Plan", "Q1-Q2 #private/deep", to=circle or "trusted")
+            await trash(browser, f"{tree}&path=/Q1-Q2 %23private")
+            assert not await titles(reader, circle) and (await seen(ben.daemon, plan)).trashed
+            assert "Q1/Q2 #private</bdi>" in (await browser.get("/trash"))[1]
+            assert "Bring it back" in (await browser.get(f"/items/{plan}"))[1]
+            await restore(browser)
+            assert await titles(reader, circle) == {"Q1/Q2 #private", "Plan"}
+
+
+@pytest.mark.slow
+async def test_a_writer_trashes_only_what_they_saw_and_may_move(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
+        leave, pay, old = [await add(ann, text) for text in ("Leave\n\nTen days.", "Pay", "Old")]
+        await add(ann, "Memo", kind=Kind.NOTE)
+        Image.new("RGB", (4, 4)).save(file := tmp_path / "map.png")
+        picture = await ben.daemon.library.items.publish(
+            PublishRequest(str(file), title="Map", audience="aero", folder="hr")
+        )
+        await settle()
+        await add(ann, f"Office\n\n![](pkn:{picture.item}) [[Pay]]", "hr2")
+        await ann.daemon.library.sign_offs.approve(pay, SignRequest((pay,)))
+        await ann.daemon.library.items.retract(old, trash=True)
+        await settle()
+        shown = await value(browser, f"/folder/trash?{HR}", "shown")
+        await add(ann, "Door\n\nSay qqsesame.")
+        plan = (await browser.send(f"/folder/trash?{HR}", shown=shown))[1]
+        for words in (
+            "changed meanwhile",
+            "3 pages",
+            "1 other page",
+            "1 page with sign",
+            "“Office” shows",
+            "Only its author",
+        ):
+            assert words in plan
+
+        await ann.stop()
+        await trash(browser)
+        await ben.stop()
+        await ann.start()
+        await change(ann, leave, "Ten", "Twenty")
+        await add(ann, "New")
+        await ben.start()
+        await meet(ann, ben)
+        staying = {"Leave", "New", "Memo", "Map", "Office"}
+        assert await titles(ann) == await titles(ben) == staying
+
+        async with browser_of(ann.daemon) as hers:
+            assert "HR Ben moved 2 pages to the trash" in await changes(hers)
+            async for _ in ann.daemon.library.items.retract_all(
+                RetractRequest(words="qqsesame", circle="aero")
+            ):
+                pass
+            await restore(hers)
+            assert await titles(ben) == {*staying, "Pay", "Door"}
+            assert "Approved" in (await hers.get(f"/items/{pay}"))[1]
+
+
+@pytest.mark.slow
+async def test_an_import_is_one_entry_and_only_a_changed_file_leaves_the_trash(tmp_path: Path) -> None:
+    files = {f"hr/{n}.md": f"# Rule {n}\n\nBe kind.\n" for n in range(20)} | {"hr.md": "# People\n"}
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
+        await add(ann, "Earlier", "")
+        await imported(ann, write(tmp_path / "book", files), audience="aero", pages=True, folder_names=True)
+        assert await changes(browser) == ["People Ann imported 21 pages", "Earlier New Ann added it"]
+        await trash(browser)
+        book = write(tmp_path / "book", {"hr/3.md": "# Rule 3\n\nBe quick.\n"})
+        await imported(ann, book, audience="aero", pages=True, folder_names=True)
+        assert await titles(ben) == {"Earlier", "Rule 3"}
+        await restore(browser)
+        assert (await changes(browser))[:2] == [
+            "People You restored 20 pages from the trash",
+            "Rule 3 Ann edited it · what changed",
+        ]
