@@ -403,9 +403,11 @@ CREATE TABLE item_state (
     attached INTEGER NOT NULL,
     trashed INTEGER,
     state BLOB,
-    ended TEXT
+    ended TEXT,
+    batch BLOB
 );
 CREATE INDEX state_attached ON item_state(owner, circle) WHERE attached;
+CREATE INDEX state_batch ON item_state(circle, batch) WHERE batch NOT NULL;
 CREATE INDEX state_circle ON item_state(circle, folder, position)
     WHERE circle IS NOT NULL AND live AND NOT attached;
 CREATE INDEX state_owner ON item_state(owner, folder, position) WHERE live AND NOT attached;

@@ -57,7 +57,7 @@ def test_dropped_files_become_pages_and_versions(chromium: Browser, tmp_path: Pa
             expect(page.get_by_text("The new version is saved.")).to_be_visible()
             assert page.request.get(f"{page.url}/content").body() == NEW
 
-            drop(tree.get_by_role("link", name="hr", exact=True), newer)
+            drop(tree.get_by_role("link", name="HR", exact=True), newer)
             expect(page.get_by_label("Folder in aero")).to_have_value("hr/newer")
             page.get_by_role("button", name="Cancel").click()
             page.get_by_label("More", exact=True).click()

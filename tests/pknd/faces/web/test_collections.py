@@ -47,7 +47,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     form = {"folder": "staff", "title": "Our <staff>", "position": "first"}
     _, page = await browser.send("/move?circle=team&path=/staff", **form)
     assert re.findall(r"<h[12][^>]*>(?:<a[^>]*>)?(Our.*?|People)<", page) == ["Our &lt;staff&gt;"]
-    assert 'value="after:/staff/us/">After us<' in (await browser.get(f"/move?item={note[1]}"))[1]
+    assert 'value="after:/staff/us/">After US<' in (await browser.get(f"/move?item={note[1]}"))[1]
     drag = {"position": "after:/staff/us/", "viewed": "/folder?circle=team&path=/staff"}
     assert json.loads((await browser.send(f"/move?circle=team&item={note[1]}", **drag))[1])["onward"] is None
     _, page = await browser.get(drag["viewed"])

@@ -98,8 +98,8 @@ async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: P
         said = await words(bens, HOME, "changes")
         for line in (
             "Since your last visit",
-            "Rota Ann edited it, and it moved to plans",
-            "Keys Ann moved it to plans",
+            "Rota Ann edited it, and it moved to Plans",
+            "Keys Ann moved it to Plans",
             "and 4 more Ann moved them to Time off",
             "Resin Ann moved it to the trash",
             "Oven Ann restored it",
@@ -159,7 +159,7 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
     assert await found("q=logo&team=aero&folder=/hr") == ["Tax"]
     assert await found("q=logo&by=me&team=private") == ["Diary"]
     assert set(await found("team=aero&folder=/hr")) == {"People", "Tax"}
-    assert "People / us" in await words(browser, "/search?q=tax", "main")
+    assert "People / US" in await words(browser, "/search?q=tax", "main")
 
 
 @pytest.mark.slow
