@@ -59,7 +59,7 @@ def no_folder(path: str) -> DomainError:
     return DomainError(
         ErrorCode.NO_SUCH_FOLDER,
         f'nothing is in a folder "{path[1:]}" of this collection',
-        "check its name and team; it may have been renamed",
+        "check its name and team; it may have been renamed or moved to the trash",
     )
 
 

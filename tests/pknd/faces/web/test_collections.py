@@ -27,7 +27,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     assert "3 pages" in (await browser.get("/"))[1]
     for address in ("/circle?name=team", "/recent?circle=team"):
         _, page = await browser.get(address)
-        assert "Welcome" in page
+        assert "imported them" in page and ("Welcome" in page or "recent" in address)
         assert "calendar" not in page
         assert "path=/img" not in page
     assert "All about staff." in (await browser.get("/folder?circle=team&path=/hr"))[1]

@@ -18,7 +18,7 @@ from pknd.base.folder_names import readable_name
 from tests.support.authoring import seen
 from tests.support.folders import imported, write
 from tests.support.inside import Inside
-from tests.support.machines import meet
+from tests.support.machines import another_machine, join, meet
 from tests.support.page import Browser, browser_of, part_of
 from tests.support.settling import settle
 from tests.support.wiki import change, wiki
@@ -151,3 +151,17 @@ async def test_an_import_is_one_entry_and_only_a_changed_file_leaves_the_trash(t
             "People You restored 20 pages from the trash",
             "Rule 3 Ann edited it · what changed",
         ]
+
+
+@pytest.mark.slow
+async def test_own_notes_are_in_the_trash_of_both_machines_until_they_are_deleted(tmp_path: Path) -> None:
+    laptop = another_machine(ann := Inside("Ann", tmp_path))
+    async with ann.running(), laptop.running(), browser_of(ann.daemon) as browser:
+        await join(laptop, ann)
+        await add(ann, "Diary", kind=Kind.NOTE, to="private")
+        recipe = await add(ann, "Recipe", kind=Kind.NOTE, to="public")
+        await trash(browser, "path=/hr")
+        assert not await titles(laptop, None)
+        await browser.send(f"/items/{recipe}/retract", sure="yes")
+        await restore(browser)
+        assert await titles(laptop, None) == {"Diary"}
