@@ -173,12 +173,14 @@ class DefaultGroup(click.Group):
         write_examples(formatter, examples)
 
 
-def command(name: str, *, prints: str, examples: Sequence[str], **options: Any) -> Callable[[Callback], Any]:
+def command(
+    name: str, *, prints: str, examples: Sequence[str], cls: type[PknCommand] = PknCommand, **options: Any
+) -> Callable[[Callback], Any]:
     """Declare a command. Its function is called with the `App` and the parameters.
 
     The docstring is the help: one imperative line, then what the user has to know.
     """
-    return click.command(name, cls=PknCommand, prints=prints, examples=examples, **options)
+    return click.command(name, cls=cls, prints=prints, examples=examples, **options)
 
 
 def _check_readers(ctx: click.Context) -> None:

@@ -25,7 +25,7 @@ from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
-from pknd.storage.backup.placement import finish_placing
+from pknd.storage.backup.placement import finish_placing, has_next
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
 from pknd.storage.home import Home, open_home
@@ -80,8 +80,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             )
             if invitation is not None:
                 _join(home, invitation)
-            _remember_start(home, _settings(given))
-            _run_on_loop(_supervised(run or load_daemon(), config, home))
+            _serve(run or load_daemon(), config, home, _settings(given))
             log.event("daemon.stopped")
         finally:
             lock.release()
@@ -92,9 +91,29 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     return 0
 
 
-def _run_on_loop(work: Coroutine[object, None, object]) -> None:
+def _serve(run: Run, config: ConfigFile, home: Home, settings: dict[str, str]) -> None:
+    """Run the daemon, and again whenever the browser has restored a home.
+
+    The process and its lock stay, so a service manager notices nothing.
+    """
+    while True:
+        _remember_start(home, settings)
+        deadline = _exit_timer()
+        is_signalled = _run_on_loop(_supervised(run, config, home, deadline))
+        if is_signalled or not has_next(home.folder):
+            return
+        deadline.cancel()
+        # Windows moves no file that an unreachable object still holds open.
+        gc.collect()
+        finish_placing(home.folder)
+        # The name on the command line was that of the earlier identity.
+        settings = {key: text for key, text in settings.items() if key != "name"} | {"web": "true"}
+        config = ConfigFile(home.config, settings)
+
+
+def _run_on_loop(work: Coroutine[object, None, object]) -> object:
     with asyncio.Runner(loop_factory=system.new_event_loop) as runner:
-        runner.run(work)
+        return runner.run(work)
 
 
 def _read_words() -> bytes:
@@ -216,9 +235,9 @@ def _remember_start(home: Home, settings: dict[str, str]) -> None:
         home.last_start.write_text(json.dumps(settings), "utf-8")
 
 
-async def _supervised(run: Run, config: ConfigFile, home: Home) -> None:
-    """Run the daemon; on the first signal ask it to stop, on the second cancel it."""
-    stop = asyncio.Event()
+async def _supervised(run: Run, config: ConfigFile, home: Home, deadline: threading.Timer) -> bool:
+    """Run the daemon; on the first signal ask it to stop, on the second cancel it. Tell whether one came."""
+    stop, signalled = asyncio.Event(), asyncio.Event()
     daemon = asyncio.ensure_future(run(config, home, stop))
     loop = asyncio.get_running_loop()
 
@@ -227,13 +246,14 @@ async def _supervised(run: Run, config: ConfigFile, home: Home) -> None:
         if stop.is_set():
             daemon.cancel()
         stop.set()
+        signalled.set()
 
     system.on_stop_signals(loop, on_signal)
     asked = asyncio.ensure_future(stop.wait())
     try:
         await asyncio.wait((daemon, asked), return_when=asyncio.FIRST_COMPLETED)
         if not daemon.done():
-            _leave_in_time()
+            deadline.start()
             _, late = await asyncio.wait((daemon,), timeout=CANCEL_AFTER_SECONDS)
             if late:
                 log.event("daemon.stop_late", LogLevel.WARNING, after_s=CANCEL_AFTER_SECONDS)
@@ -245,10 +265,11 @@ async def _supervised(run: Run, config: ConfigFile, home: Home) -> None:
                 raise
     finally:
         asked.cancel()
+    return signalled.is_set()
 
 
-def _leave_in_time() -> None:
-    """End the process by force when closing hangs, so that `pkn down` and a service manager need not wait."""
+def _exit_timer() -> threading.Timer:
+    """Make the timer that ends the process when closing hangs, so that `pkn down` need not wait."""
 
     def leave() -> None:
         log.event("daemon.stop_forced", LogLevel.ERROR, after_s=EXIT_AFTER_SECONDS)
@@ -256,7 +277,7 @@ def _leave_in_time() -> None:
 
     timer = threading.Timer(EXIT_AFTER_SECONDS, leave)
     timer.daemon = True
-    timer.start()
+    return timer
 
 
 def _failed(error: Exception, *, background: bool) -> int:

@@ -153,6 +153,7 @@ class Node(AnyNode):
     def __init__(self, name: str, folder: Path, *, mdns: bool = False, listen: str = "127.0.0.1:0") -> None:
         super().__init__(name, folder, listen=listen)
         self.mdns = mdns
+        self.asks_name = False
         self.process: subprocess.Popen[bytes] | None = None
         self.network_namespace: str | None = None
         self.command: tuple[str, ...] = (str(PKN),)
@@ -164,7 +165,8 @@ class Node(AnyNode):
     def launch(self) -> None:
         self.home.parent.mkdir(parents=True, exist_ok=True)
         arguments = [
-            *("--home", str(self.home), "--name", self.name, "--listen", self.listen),
+            *("--home", str(self.home), "--listen", self.listen),
+            *(("--web",) if self.asks_name else ("--name", self.name)),
             *(() if self.mdns else ("--no-mdns",)),
             *("--log-level", "debug"),
         ]

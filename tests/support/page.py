@@ -33,7 +33,7 @@ class Browser:
         async with self.session.get(self.address + path, headers=headers) as answer:
             return answer.status, await answer.text()
 
-    async def send(self, path: str, /, **fields: str) -> tuple[int, str]:
+    async def send(self, path: str, /, **fields: object) -> tuple[int, str]:
         _, page = await self.get("/write")
         found = re.search(r'name="token" value="([^"]+)"', page)
         assert found is not None

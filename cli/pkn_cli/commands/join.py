@@ -11,7 +11,7 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirming
 from pkn_cli.client import read
-from pkn_cli.command import command
+from pkn_cli.command import PknCommand, command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.invitation_file import read_invitation_file
@@ -33,8 +33,15 @@ from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_fil
 from pkn_system import system
 
 
+class _TakingMail(PknCommand):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        # A forwarded mail begins with dashes, and is no option.
+        return super().parse_args(ctx, [f" {word}" if "\n" in word else word for word in args])
+
+
 @command(
     "join",
+    cls=_TakingMail,
     prints="what your daemon now knows about the inviter or the team, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
@@ -81,7 +88,8 @@ def join(
 def _text_of(given: str) -> str:
     if given == "-":
         return decode_file(sys.stdin.buffer.read(MOST_FILE_BYTES))
-    is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given and "PKN2" not in given
+    # A pasted mail may end in the name of its attachment.
+    is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given
     if is_file_name or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
         return read_invitation_file(Path(given))
     return given

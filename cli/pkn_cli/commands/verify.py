@@ -24,10 +24,9 @@ from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark, tally
 from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySummary
+from pkn_protocol.sign_offs.file_kinds import START_BYTES, is_proof, is_table
 
 _TITLE_COLUMNS = 30
-_START_BYTES = 64
-_TABLE_START = b"Signed (UTC"
 _NO_ITEM = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
 _ACTS = {READ: "read it", APPROVED: "approved"}
 
@@ -52,8 +51,7 @@ def verify(app: App, item: str | None, text: bool) -> None:
     that was changed.
     """
     start = None if item is None else _start_of(item)
-    # Either sign is enough, so a changed byte hides neither.
-    is_export = start is not None and (b"pkn signatures" in start or b'}\n{"version": "' in start)
+    is_export = start is not None and is_proof(start)
     if item is not None and (is_export or (text and start is None)):
         _verify_file(app, item, text=text)
         return
@@ -99,7 +97,7 @@ def _start_of(typed: str) -> bytes | None:
         return None
     try:
         with Path(typed).open("rb") as file:
-            return file.read(_START_BYTES)
+            return file.read(START_BYTES)
     except OSError:
         return None
 
@@ -107,7 +105,7 @@ def _start_of(typed: str) -> bytes | None:
 def _no_export(path: str, start: bytes, as_item: Failure | None = None) -> Failure:
     """Refuse a file without signatures. Scripts still get the code and status of the failure `as_item`."""
     hint = "ask for the .jsonl file from: pkn export signatures ITEM FILE.jsonl"
-    if _TABLE_START in start:
+    if is_table(start):
         message = f"{path} is the table of who has read it, and has no signatures to check"
         return Failure("bad-signatures", message, hint)
     message = f"{path} is no file of signatures"

@@ -107,6 +107,9 @@ class NoticeCode(Enum):
     CROWDED = auto()  # Many guests at once cause it, and it passes within seconds.
     ANOTHER_PERSON = auto()
     TEAM_FULL = auto()
+    NOT_CAUGHT_UP = auto()
+    NO_TIME_OF_LOSS = auto()
+    ARRIVED_AFTER_LOSS = auto()
     READERS_AS_BEFORE = auto()
     READERS_OF_SOURCES = auto()
 

@@ -130,7 +130,7 @@ def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
     page.get_by_label("Shared folder").fill(str(drive))
     page.get_by_role("button", name="Set up the mailbox").click()
     page.get_by_role("button", name="Make an invitation link").click()
-    link = page.locator("code[data-copy]").inner_text()
+    link = page.locator("code[data-copy]").text_content() or ""
     page.close()
     anna.stop()
     with closing(Visit(chromium, bruno)) as visit:

@@ -75,6 +75,7 @@ class WebInterface:
         # Templates and their libraries take memory, and most daemons serve no browser.
         from pknd.faces.web.face import Face
         from pknd.faces.web.server import application
+        from pknd.faces.web.settings.next_home import NEXT_HOME, NextHome
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
         face = Face(
@@ -88,7 +89,10 @@ class WebInterface:
         )
         await asyncio.to_thread(face.prepare)
         known = await self._env.store.read(WEB_PORT.get)
-        runner, face.port = await listen(application(face, self._acts), HOST, (known or PAGE_PORT, 0))
+        app = application(face, self._acts)
+        app[NEXT_HOME] = next_home = NextHome(self._env, face.services.lifecycle.stop)
+        app.on_cleanup.append(lambda _: next_home.close())
+        runner, face.port = await listen(app, HOST, (known or PAGE_PORT, 0))
         self._runner, self._face = runner, face
         if not known:
             await self._env.store.write(partial(WEB_PORT.put, value=face.port))

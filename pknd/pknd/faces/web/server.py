@@ -22,10 +22,20 @@ from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
 from pknd.faces.web.news import feeds, home, inbox, notifications, watching
-from pknd.faces.web.pages import linked_texts, reading, remarks, sharing, shelf, sign_offs, trash, versions
+from pknd.faces.web.pages import (
+    linked_texts,
+    reading,
+    remarks,
+    sharing,
+    shelf,
+    sign_offs,
+    signature_check,
+    trash,
+    versions,
+)
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
-from pknd.faces.web.settings import devices, machine, own_data, review, welcome
+from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
@@ -101,6 +111,8 @@ def all_routes() -> list[web.RouteDef]:
         invitations,
         machine,
         own_data,
+        restoring,
+        signature_check,
         review,
         devices,
         feeds,

@@ -11,6 +11,7 @@ from typing import Protocol
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
 from pkn_protocol.control.devices import OwnDevice
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
@@ -136,13 +137,13 @@ class DeviceRemoval:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"what {found.name} wrote for {names} is not here yet, and would be lost",
-                "connect to one of its readers first, or use --force",
+                Notice("connect to one of its readers first, or use --force", code=NoticeCode.NOT_CAUGHT_UP),
             )
         if self._peers.progress().known:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"records are still arriving, and missing ones of {found.name} would be lost",
-                "try again in a moment, or use --force",
+                Notice("try again in a moment, or use --force", code=NoticeCode.NOT_CAUGHT_UP),
             )
 
     def _remove(
@@ -187,11 +188,17 @@ def _intruders(db: sqlite3.Connection, void: Collection[Cid]) -> dict[str, set[A
 
 def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
     if plan.cutoff.time is None:
-        yield "all that has arrived from it stays valid; if somebody else may have used it, say --since when"
+        yield Notice(
+            "all that has arrived from it stays valid; if somebody else may have used it, say --since when",
+            code=NoticeCode.NO_TIME_OF_LOSS,
+        )
     elif plan.cutoff.received != plan.cutoff.time:
         yield "only dates decide here, and a thief can date records back: look through what stays"
     elif plan.late:
-        yield f"{plan.late} dated before the loss arrived after it; --by-date keeps them"
+        yield Notice(
+            f"{plan.late} dated before the loss arrived after it; --by-date keeps them",
+            code=NoticeCode.ARRIVED_AFTER_LOSS,
+        )
     if plan.without_content:
         yield f"this machine lacks the content of {plan.without_content} of its pages: fetch it first"
     if recovered:

@@ -36,14 +36,24 @@ _MOVED = (
 def put_home_in_place(home: Path, *, now: int) -> Path | None:
     """Replace what is in a home by what is unpacked in it and on disk; where the earlier content is now, None
     if there was nothing. `now` in ms since 1970. The caller holds the home's lock."""
+    aside = mark_as_next(home, home / UNPACKED_NAME, now=now)
+    finish_placing(home)
+    return aside if aside.exists() else None
+
+
+def mark_as_next(home: Path, whole: Path, *, now: int) -> Path:
+    """Have `finish_placing` put a whole home in place. Return the folder for the earlier content."""
     stamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
     while (home / f"{_ASIDE}{stamp}").exists():
         stamp += "+"
-    system.rename(home / UNPACKED_NAME, home / f"{_WHOLE}{stamp}")
+    system.sync_path(whole)
+    system.rename(whole, home / f"{_WHOLE}{stamp}")
     system.sync_path(home)
-    finish_placing(home)
-    aside = home / f"{_ASIDE}{stamp}"
-    return aside if aside.exists() else None
+    return home / f"{_ASIDE}{stamp}"
+
+
+def has_next(home: Path) -> bool:
+    return any(home.glob(f"{_WHOLE}*"))
 
 
 def finish_placing(home: Path) -> None:
@@ -57,9 +67,11 @@ def finish_placing(home: Path) -> None:
         system.sync_path(home)
     if placing.exists():
         for entry in sorted(placing.iterdir()):
-            system.rename(entry, home / entry.name)
+            # An opened store leaves working files, of which the home has its own.
+            if entry.name in _MOVED:
+                system.rename(entry, home / entry.name)
         system.sync_path(home)
-        placing.rmdir()
+        shutil.rmtree(placing)
 
 
 def _set_aside(home: Path, aside: Path) -> None:

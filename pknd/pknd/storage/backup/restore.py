@@ -79,6 +79,19 @@ def restore(
     """
     finish_placing(home.folder)
     unpacked = home.folder / UNPACKED_NAME
+    done = unpack_backup(home, source, unpacked, secret=secret, replace=replace, now=now, progress=progress)
+    aside = put_home_in_place(home.folder, now=now)
+    beside = incomplete_name(source)
+    newer = str(beside) if beside.is_file() and beside.stat().st_mtime > done.made / 1000 else None
+    return Restored(
+        done.made, done.items, None if aside is None else str(aside), done.trusted, newer, done.dropped
+    )
+
+
+def unpack_backup(
+    home: Home, source: Path, unpacked: Path, *, secret: str, replace: bool, now: int, progress: Progress
+) -> Restored:
+    """Check a backup, and unpack it into a new folder. `home` is only read, so its daemon may run."""
     with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
         header = read_header(file)
@@ -106,10 +119,7 @@ def restore(
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
             raise
-    aside = put_home_in_place(home.folder, now=now)
-    beside = incomplete_name(source)
-    newer = str(beside) if beside.is_file() and beside.stat().st_mtime > header.time / 1000 else None
-    return Restored(header.time, items, None if aside is None else str(aside), trusted, newer, dropped)
+    return Restored(header.time, items, None, trusted, None, dropped)
 
 
 def _key(home: Home, header: Header, secret: str) -> bytes:

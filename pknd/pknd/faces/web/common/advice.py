@@ -54,6 +54,7 @@ WAYS: Mapping[Step, Way] = {
     Step.LIST_CIRCLES: Way("See your teams", "/circles"),
     Step.LIST_DEVICES: Way("See your computers", "/devices"),
     Step.INVITE_DEVICE: Way("See your computers", "/devices"),
+    Step.JOIN_DEVICE: Way("Add this computer to yours", "/restore/computer"),
     Step.LIST_WATCHES: Way("See what you watch", "/watched"),
     Step.LIST_PEERS: Way("See who is online", "/machine#near"),
     Step.CONNECT: Way("Find somebody by their address", "/people#invite"),

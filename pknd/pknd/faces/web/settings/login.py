@@ -27,3 +27,12 @@ async def run_service(home: str, act: Literal["show", "install", "remove"]) -> b
     if "error" in said:
         raise DomainError(ErrorCode.CONFLICT, f"start at login is not available: {said['error']['message']}")
     return bool(said["installed"])
+
+
+async def try_install(home: str) -> list[str]:
+    """Start at login from now on. A failure becomes a warning, since it must not hold up a newcomer."""
+    try:
+        await run_service(home, "install")
+    except DomainError as error:
+        return [error.message]
+    return []

@@ -19,7 +19,7 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.settings.login import run_service
+from pknd.faces.web.settings.login import try_install
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
@@ -105,10 +105,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return _form(request, way, typed, trouble=error)
     if typed.get("login"):
-        try:
-            await run_service((await face.services.status.status()).home, "install")
-        except DomainError as error:
-            warnings.append(error.message)
+        warnings += await try_install((await face.services.status.status()).home)
     onward = face.saved(request, address, warnings)
     return await mailbox_form(request, {"link": link}) if has_mailbox(link) else onward
 
