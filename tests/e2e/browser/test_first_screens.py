@@ -67,7 +67,8 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
         page.get_by_label("Your name").fill("Berta")
         page.set_input_files("[type=file]", file)
         sees(page, "Or choose its file")
-        press(page, "Join")
+        page.get_by_label("whenever I log in").uncheck()
+        page.get_by_role("button", name="Join", exact=True).click()
         expect(page.locator("main")).to_contain_text("Wear a mask.")
 
         anna.pkn("comment", f"{item}@1", "--please-read")
