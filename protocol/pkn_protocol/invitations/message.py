@@ -15,12 +15,13 @@ TEAM, INVITER = "Team", "Invited by"
 
 _STEPS = """\
 1. Install pkn, if you do not have it yet.
-   Windows: ask me for pkn's setup file, and double-click it.
-   Mac or Linux: ask me for pkn's folder. Its README has the one
-   command that installs it.
-2. If you got this as a file, double-click the file. Otherwise open
-   pkn, choose "Join a team" (later under Teams), and paste this
-   whole message.
+On Windows, ask me for its setup file, and double-click that.
+On a Mac or Linux, ask me for its folder, and follow the README there.
+
+2. Double-click the invitation file, if you got one.
+Otherwise open pkn, choose "Join a team", and paste this whole message.
+If you use pkn already, you find that under Teams.
+
 3. Press Join."""
 _WITH_MAILBOX = """\
 pkn asks for the team's shared folder. I will tell you where it is.
