@@ -80,7 +80,7 @@ class Desktop:
         """Wait for a notification, click it with the mouse, and return the address that the browser got."""
         opened = self._folder / "opened"
         before = opened.read_text()
-        wait_for("a notification", self.count)
+        wait_for("a notification", lambda: self.count() > 0)
         visible = ("search", "--sync", "--onlyvisible", "--class", "Dunst")
         self._start("xdotool", *visible, "mousemove", "30", "15").wait(WAIT_SECONDS)
         self._start("xdotool", "click", "1").wait(WAIT_SECONDS)

@@ -41,7 +41,9 @@ def print_news(line: NewsLine, number: str = "") -> None:
     """
     title = title_of(line.item.title)
     said = line.mention_line or line.plain_quote or line.quote
-    if said and not _is_rated(line):
+    # Beside the title, a terminal has room for a few words only.
+    is_below = bool(line.mention_line) and columns() is not None
+    if said and not is_below and not _is_rated(line):
         title = f"{clip(title, _COMMENTED_TITLE)}: {clip(title_of(said), _COMMENT)}"
     _print(
         line.item,
@@ -51,6 +53,8 @@ def print_news(line: NewsLine, number: str = "") -> None:
         _about(line),
         number,
     )
+    if is_below:
+        click.echo(f"{' ' * len(number)}  {harmless(said)}")
     if line.event and (more := line.event_words[1]):
         click.echo(dim(f"{' ' * len(number)}  {more}"))
 

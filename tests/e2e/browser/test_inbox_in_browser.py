@@ -36,7 +36,7 @@ def test_a_browser_like_androids_notifies_by_a_worker(whole_chromium: Browser, t
         expect(visit.page.get_by_text("This browser tells you")).to_be_visible()
         anna.publish("# Plan\n\nFirst.\n\n@Bruno books it.")
         wait_for("the notification", lambda: "Anna mentioned you in Plan" in visit.page.evaluate(BY_WORKER))
-        assert "Plan: @Bruno books it." in bruno.run("news").stdout
+        assert "@Bruno books it." in bruno.run("news").stdout
         visit.close()
 
 

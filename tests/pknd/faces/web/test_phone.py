@@ -31,6 +31,7 @@ from pknd.storage.config.settings import parse_value
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, browser_of, published
 from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, wiki
 from tests.support.wiki import page as team_page
 
 __all__ = ["anna", "browser"]
@@ -269,3 +270,14 @@ async def test_move_changes_no_readers(anna):
         assert status == 200 and 'name="to"' not in page
         status, page = await phone.send(move, move="yes", circle="aero", to="board")
         assert status == 403 and CLOSED in page
+
+
+@pytest.mark.slow
+async def test_a_phone_notifies_whatever_the_computer_does(tmp_path):
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), phone_of(ben) as paired:
+        await ben.config.set("notifications", "false")
+        assert 'data-notifications="phone"' in (await paired.get("/inbox"))[1]
+        async with paired.session.get(paired.address + "/notifications/events") as stream:
+            await published(ada, "# Plan\n\n@Ben", CIRCLE)
+            await settle(30)
+            assert b"Ada mentioned you in Plan" in stream.content.read_nowait()
