@@ -1,66 +1,167 @@
-"""README's one line, run for a user who has nothing but uv."""
+"""From README's one line to uninstalling, for a user who has nothing but uv and then uses only the icon."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 import urllib.request
+from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import urlencode
 
 import pytest
+from lxml import html
+
+from pkn_cli.context import App
+from pkn_cli.desktop.installing import stop
+from pkn_client.process import daemon_process
+from tests.support.harness import Node, running, wait_for
+from tests.support.icon import Account, follow
+from tests.support.notifications import desktop
+
+__all__ = ["desktop"]
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LINE = "uv run start.py"
-QUIET = "--listen 127.0.0.1:0 --no-mdns"
+_PASSED = ("SSL_", "NODE_EXTRA_CA", "NPM_CONFIG_", "UV_DEFAULT_INDEX", "UV_INDEX", "HTTPS_PROXY")
+
+
+class Colleague(Account):
+    def __init__(self, folder: Path, bus: str) -> None:
+        super().__init__(folder, "Zoë B")
+        self.download = folder / "pkn (1)"
+        self.tools = self.data / "uv" / "tools"
+        # Wine's drive Z in build/ is a link to the whole disk.
+        left_out = (".*", "__pycache__", "tests", "bench", "build", "collections", "node_modules")
+        shutil.copytree(REPOSITORY, self.download, ignore=shutil.ignore_patterns(*left_out))
+        (self.programs / "uv").symlink_to(Path(sys.executable).with_name("uv"))
+        (self.programs / "python3").symlink_to(Path(sys.executable).resolve())
+        self.add_program("systemctl", "")
+        self.environment |= {
+            name: value for name, value in os.environ.items() if name.upper().startswith(_PASSED)
+        }
+        self.environment |= {"SHELL": "/bin/bash", "DBUS_SESSION_BUS_ADDRESS": bus}
+        self.browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+
+    def types(self, line: str, status: int = 0) -> str:
+        done = subprocess.run(
+            ["bash", "-c", line], cwd=self.download, env=self.environment, capture_output=True, text=True
+        )
+        print(f"$ {line}\n{done.stdout}{done.stderr}")
+        assert done.returncode == status
+        return done.stdout + done.stderr
+
+    def pkn(self, words: str) -> str:
+        return self.types(f". ~/.bashrc; pkn {words}")
+
+    def clicks(self, file: Path) -> tuple[str, str]:
+        """Let GLib run the installed entry's Exec line, as a menu or a file manager does."""
+        command = ["gio", "launch" if file == self.entry else "open", str(file)]
+        subprocess.run(command, cwd=self.user, env=self.environment, check=True)
+        return self.sees()
+
+    def sees(self) -> tuple[str, str]:
+        return follow(self.next_address(), self.browser)
+
+    def sends(self, shown: tuple[str, str], action: str, **typed: str) -> None:
+        address, page = shown
+        form = html.fromstring(page, base_url=address).xpath("//form[@action=$to]", to=action)[0]
+        fields = dict(form.form_values()) | typed
+        fields.pop("login", None)
+        self.browser.open(form.action, urlencode(fields).encode(), timeout=120).close()
+
+    def has(self, file: str) -> bool:
+        return any(self.tools.glob(f"pknd/lib/*/site-packages/{file}"))
+
+    @contextmanager
+    def with_changed(self, name: str, pattern: str, replacement: str):
+        text = (file := self.download / name).read_text("utf-8")
+        file.write_text(re.sub(pattern, replacement, text, count=1, flags=re.MULTILINE), "utf-8")
+        yield
+        file.write_text(text, "utf-8")
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
-def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path):
+@pytest.mark.timeout(1500)
+@pytest.mark.needs("dunst")
+@pytest.mark.needs("gio")
+@pytest.mark.needs("desktop-file-validate")
+def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path, desktop):
     assert LINE in (REPOSITORY / "README.md").read_text("utf-8").splitlines()[:20]
-    home, tools, download = tmp_path / "a user", tmp_path / "tools", tmp_path / "pkn (1)"
-    # Wine's drive Z in build/ is a link to the whole disk.
-    left_out = shutil.ignore_patterns(
-        ".*", "__pycache__", "tests", "bench", "build", "collections", "node_modules"
-    )
-    shutil.copytree(REPOSITORY, download, ignore=left_out)
-    home.mkdir()
-    tools.mkdir()
-    (tools / "uv").symlink_to(Path(sys.executable).with_name("uv"))
-    (tools / "python3").symlink_to(Path(sys.executable).resolve())
-    for name, script in {"browser": 'echo "$1" > "$HOME/opened"', "systemctl": "", "loginctl": ""}.items():
-        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tools / name).chmod(0o755)
-    passed = ("SSL_", "NODE_EXTRA_CA", "NPM_CONFIG_", "UV_DEFAULT_INDEX", "UV_INDEX", "HTTPS_PROXY")
-    env = {name: value for name, value in os.environ.items() if name.upper().startswith(passed)}
-    env |= {"HOME": str(home), "PATH": f"{tools}:/usr/bin:/bin", "BROWSER": "browser", "SHELL": "/bin/bash"}
-
-    def typed(line: str, folder: Path = home) -> str:
-        done = subprocess.run(["bash", "-c", line], cwd=folder, env=env, capture_output=True, text=True)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
-
-    def shown() -> str:
-        opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
-        with opener.open((home / "opened").read_text().strip(), timeout=60) as page:
-            return str(page.read().decode())
-
-    pkn = ". ~/.bashrc; pkn"
+    zoe = Colleague(tmp_path, desktop.environment["DBUS_SESSION_BUS_ADDRESS"])
     try:
-        for words in ("--assistants", ""):
-            typed(f"{LINE} {words} {QUIET}", download)
-            assert "Welcome to pkn" in shown()
-            assert list(home.glob(".local/share/uv/tools/pknd/lib/*/site-packages/mcp"))
-        assert json.loads(typed(f"{pkn} status --json"))["name"] == ""
-        shutil.rmtree(download)
-        typed(f"uv cache clean; {pkn} down; pkn up --web {QUIET}")
-        assert "Welcome to pkn" in shown()
-        typed(f"{pkn} config set name Ada; pkn service install")
-        [unit] = home.glob(".config/systemd/user/*.service")
-        assert "/uv/tools/pknd/bin/python" in unit.read_text()
-        unit.unlink()
+        _installs(zoe)
+        _joins_and_is_notified(zoe, Node("Anna", tmp_path), desktop)
+        _survives_failed_updates(zoe)
+        _updates(zoe)
+        _uninstalls(zoe)
     finally:
-        typed("~/.local/bin/pkn down || true")
+        stop(App(str(zoe.home)))
+
+
+def _installs(zoe):
+    assert "editor is missing" not in zoe.types(f"{LINE} --assistants")
+    assert "Welcome to pkn" in zoe.sees()[1]
+    assert subprocess.check_output(["desktop-file-validate", zoe.entry]) == b""
+    locked = re.sub(r"\[\w+]", "", (REPOSITORY / "requirements" / "dev.txt").read_text()).split()
+    installed = zoe.types(f"uv pip freeze --quiet --exclude pknd --python '{zoe.tools}/pknd'").split()
+    assert len(installed) > 50 and set(installed) <= set(locked)
+    zoe.pkn("down")
+
+
+def _joins_and_is_notified(zoe, anna, desktop):
+    with running(anna):
+        anna.pkn("team", "new", "aero")
+        file = zoe.user / "Join aero (100%).pkninvite"
+        anna.pkn("invite", "--team", "aero", "--file", str(file))
+        file.write_text(file.read_text("utf-8"), "utf-16", newline="\r\n")
+        form = zoe.clicks(file)
+        assert "aero" in form[1] and anna.online() == 0
+        zoe.sends(form, "/join", name="Zoe")
+        wait_for("the new member", lambda: "Zoe" in json.dumps(anna.pkn("team", "show", "aero")))
+        site = form[0].partition("/join")[0]
+        zoe.sends(follow(f"{site}/machine", zoe.browser), "/notifications", notifications="on")
+        anna.publish("# Wind tunnel\n\n@Zoe please book it.\n", "--to", "aero", "--kind", "page")
+        wait_for("a notification", lambda: "Wind tunnel" in str(desktop.shown()))
+
+
+def _survives_failed_updates(zoe):
+    daemon = daemon_process(zoe.home)
+    zoe.environment["npm_config_offline"] = "true"
+    zoe.environment["npm_config_cache"] = str(zoe.user / "empty")
+    assert "The visual editor is missing" in zoe.types(LINE, 1)
+    with zoe.with_changed("requirements/dev.txt", r"^click==\S+", "click==0.1"):
+        assert "nothing has changed" in zoe.types(f"{LINE} --without-editor", 1)
+    assert daemon_process(zoe.home) == daemon
+    with zoe.with_changed("pknd/pknd/daemon.py", r"\Z", "raise ImportError('a library is blocked')"):
+        said = zoe.types(f"{LINE} --without-editor", 1)
+    assert "a library is blocked" in said and "your earlier pkn runs again" in said
+    assert "Wind tunnel" in zoe.pkn("query tunnel --local")
+    assert zoe.has("pknd/faces/web/static/built/editor.js")
+    del zoe.environment["npm_config_offline"], zoe.environment["npm_config_cache"]
+
+
+def _updates(zoe):
+    with zoe.with_changed("pyproject.toml", "^version = .*", 'version = "99.0.0"'):
+        zoe.types(LINE)
+    assert "aero" in zoe.sees()[1]
+    assert json.loads(zoe.pkn("status --json"))["version"] == "99.0.0" and zoe.has("mcp")
+    shutil.rmtree(zoe.download)
+    zoe.download.mkdir()
+    zoe.pkn("down; uv cache clean")
+    assert "aero" in zoe.clicks(zoe.entry)[1]
+
+
+def _uninstalls(zoe):
+    zoe.pkn("service install")
+    [unit] = zoe.user.glob(".config/systemd/user/*.service")
+    assert "/uv/tools/pknd/bin/python" in unit.read_text("utf-8")
+    shutil.copy(REPOSITORY / "start.py", zoe.download)
+    zoe.types(f"{LINE} --uninstall")
+    assert daemon_process(zoe.home) is None and (zoe.home / "pkn.db").exists()
+    assert not unit.exists() and not zoe.entry.exists()
+    assert [*zoe.tools.glob("pkn*"), *zoe.user.glob(".local/bin/pkn*")] == []
