@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 import subprocess
 import sys
-from urllib.error import HTTPError
 
 import pytest
 from playwright.sync_api import expect
@@ -80,9 +79,7 @@ def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(account, click):
     tab = pages(address)
     wait_for("one click to give way", lambda: any(one.poll() == 0 for one in both))
     if "pkn is starting" in (first := next(tab))[1]:
-        with pytest.raises(HTTPError) as refused:
-            follow(address)
-        refused.value.close()
+        assert "has been used" in follow(address)[1]
     assert "Welcome to pkn" in [first, *tab][-1][1]
     assert [one.wait(60) for one in both] == [0, 0] and len(account.addresses()) == 1
 
@@ -95,7 +92,7 @@ def test_two_quick_clicks_open_one_tab_and_later_ones_their_own(account, click):
         file.write_bytes(content)
         click(file)
         page = follow(account.next_address())[1]
-        assert "This invitation does not open" in page or 'role="alert"' in page
+        assert "Join" in page and 'role="alert"' in page
 
 
 @pytest.mark.slow
@@ -118,6 +115,13 @@ def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(account, click, chromium
         (account.home / UPGRADE_FILE).write_text("step 3 of 7")
         expect(page.get_by_text("step 3 of 7")).to_be_visible()
     expect(page.get_by_role("heading", name="Welcome to pkn")).to_be_visible()
+
+    # The forms of open tabs are tied to the cookie.
+    cookies = [one["value"] for one in page.context.cookies()]
+    click()
+    page.goto(account.next_address())
+    expect(page.get_by_role("heading", name="Welcome to pkn")).to_be_visible()
+    assert [one["value"] for one in page.context.cookies()] == cookies
 
 
 @pytest.mark.slow

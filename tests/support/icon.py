@@ -5,11 +5,12 @@ from __future__ import annotations
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.parse import urljoin
 
 from tests.support.harness import wait_for
 
-QUIET_SETTINGS = 'listen = "127.0.0.1:0"\nmdns = false\n'
+QUIET_SETTINGS = 'listen = "127.0.0.1:0"\nmdns = false\nopen_port = false\n'
 """The icon takes no options for the daemon."""
 
 
@@ -52,7 +53,11 @@ def pages(address: str, opener: urllib.request.OpenerDirector | None = None) -> 
     """Yield the address and text of each page that a tab shows by itself."""
     opener = opener or urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
     while True:
-        with opener.open(address, timeout=120) as reply:
+        try:
+            reply = opener.open(address, timeout=120)
+        except HTTPError as refusal:
+            reply = refusal
+        with reply:
             text, refresh = reply.read().decode(), reply.headers["Refresh"]
         yield reply.url, text
         if refresh is None:

@@ -63,8 +63,8 @@ def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
             return app.client.call(OPEN_BROWSER).url or ""
         return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""
     except Exception as error:  # A traceback would reach nobody.
-        reason = in_sentences(error)
-        return View("pkn did not start.", reason, _AFTER_FAILURE, f"Your data and pknd.log are in {app.home}")
+        where = f"A text editor opens the settings (config.toml) and the log (pknd.log) in {app.home}"
+        return View("pkn did not start.", in_sentences(error), _AFTER_FAILURE, where)
 
 
 def in_sentences(error: Exception) -> str:
