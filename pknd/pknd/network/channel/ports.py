@@ -27,7 +27,7 @@ class PortInUse(DomainError):
             "port-in-use",
             f"cannot listen on {listen}: {problem}",
             Notice(
-                "choose another port with --listen",
+                "close any program that has this port, or choose another with --listen",
                 NextStep(Step.CHANGE_SETTING, {"setting": "listen", "value": "HOST:PORT"}),
             ),
         )
