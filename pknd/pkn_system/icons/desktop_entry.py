@@ -87,4 +87,4 @@ def _quoted(word: str) -> str:
 
 
 def _escaped(value: str) -> str:
-    return value.translate(str.maketrans({"\\": r"\\", "\n": r"\n", "\r": r"\r", "\t": r"\t"}))
+    return value.replace("\\", r"\\").replace("\n", r"\n").replace("\r", r"\r").replace("\t", r"\t")

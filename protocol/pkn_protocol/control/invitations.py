@@ -145,5 +145,9 @@ JOINS = Route("GET /v1/joins", NOTHING, Joins, "List accepted invitations that h
 JOIN = Route("POST /v1/joins", JoinRequest, Joining, "Accept an invitation, and reply after the first try")
 GIVE_UP_JOIN = Route("DELETE /v1/joins/{number}", NOTHING, Joining, "Stop trying to join")
 OPEN_INVITATION = Route(
-    "POST /v1/browser/invitation", OfferRequest, BrowserAddress, "Let one browser in, at the form that joins"
+    "POST /v1/browser/invitation",
+    OfferRequest,
+    BrowserAddress,
+    "Let one browser in, at the form that joins",
+    large=True,
 )
