@@ -38,7 +38,8 @@ class SectionCommands(CircleCommands):
         said = [f"only these people read it; a removal from {team.name} also takes a person out of it"]
         if people and team.admins.isdisjoint(people):
             said.append(
-                "you are its only admin; after a removal from the team, writing in it waits for your machine"
+                "name a second admin for it: when one of its people leaves the team,"
+                " nobody can write in it until an admin of it is online"
             )
         if older := await env.store.read(lambda db: seen_older(db, view, frozenset(people))):
             said.append(

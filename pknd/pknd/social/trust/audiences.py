@@ -117,10 +117,12 @@ def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
     if person is None and members and not circles_called(view.offered, view, text):
         person = find_member(view, text)
     if person is None:
+        left = circles_called(view.left, view, text)
+        way = NextStep(Step.LIST_CIRCLES) if left else _USE
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"there is no audience {text!r}",
-            "join that team first" if circles_called(view.offered, view, text) else _USE,
+            f"you are no longer in {left[0].name}" if left else f"there is no audience {text!r}",
+            "join that team first" if circles_called(view.offered, view, text) else way,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
 

@@ -32,7 +32,7 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
         async with browser_of(chiara.daemon) as browser:
             for address in ("/circle?name=aero", "/circle/people?name=aero"):
                 assert ("Anna" if has_log else "An admin") + " removed you" in (await browser.get(address))[1]
-            for address in (f"/items/{rota}", "/trash?circle=aero"):
+            for address in (f"/items/{rota}", "/folder?circle=aero&path=/", "/trash?circle=aero"):
                 assert "You are no longer in" in (await browser.get(address))[1], address
             for address in (f"/items/{rota}", "/search?q=rota", "/search", "/people", f"/people/{key(anna)}"):
                 text = part_of((await browser.get(address))[1], "main").text_content()

@@ -18,14 +18,23 @@ JARGON = re.compile(
     r"|taken? (it |them )?back)\b",
     re.IGNORECASE,
 )
+TECHNICAL = re.compile(
+    r"\b((?<!\()markdown|mermaid|(la)?tex|peers?|machines?|(within|out of) reach|in step|listens|bookmarklet"
+    r"|hash(es)?|fingerprint|founder.s key|your six words|ask strangers|mdns|opml|webdav|terminal)\b",
+    re.IGNORECASE,
+)
+"""Words that an office manager need not know. They may stand behind "Details"."""
+DETAILS = re.compile(
+    r'{% call parts\.details\(.*?{% endcall %}|<details class="details".*?</details>', re.DOTALL
+)
 COMMAND = re.compile(r"<code>pkn ([a-z]+)")
 TERMINAL_ONLY = {"web", "up", "device", "import", "verify"}
 TEMPLATES = sorted(Path(web.__file__).with_name("templates").rglob("*.html"))
 
 
-def words_of(template: Path) -> Iterator[str]:
+def words_of(source: str) -> Iterator[str]:
     """Yield the text between the tags, and the strings that are no keys."""
-    tree = Environment(autoescape=True).parse(template.read_text("utf-8"))
+    tree = Environment(autoescape=True).parse(source)
     yield re.sub(r"<[^>]*>", " ", " ".join(one.data for one in tree.find_all(nodes.TemplateData)))
     for one in tree.find_all(nodes.Const):
         if isinstance(one.value, str) and (" " in one.value or one.value.istitle()):
@@ -34,9 +43,20 @@ def words_of(template: Path) -> Iterator[str]:
 
 @pytest.mark.slow
 def test_no_template_has_jargon() -> None:
-    texts = [(one.name, text) for one in TEMPLATES for text in words_of(one)]
+    texts = [(one.name, text) for one in TEMPLATES for text in words_of(one.read_text("utf-8"))]
     texts += [(step, way.words) for step, way in WAYS.items()]
     assert [(name, found[0]) for name, text in texts for found in JARGON.finditer(text)] == []
+
+
+def in_sight(template: Path) -> str:
+    return DETAILS.sub("", template.read_text("utf-8"))
+
+
+@pytest.mark.slow
+def test_technical_words_stand_behind_details() -> None:
+    texts = [(one.name, text) for one in TEMPLATES for text in words_of(in_sight(one))]
+    texts += [(step, way.words) for step, way in WAYS.items()]
+    assert [(name, found[0]) for name, text in texts for found in TECHNICAL.finditer(text)] == []
 
 
 def test_commands_are_named_only_where_the_page_has_no_way() -> None:

@@ -198,7 +198,7 @@ async def _small(request: web.Request) -> web.StreamResponse:
     """A small picture for lists, or the cover of a recording."""
     found = await request.app[FACE].services.items.small_picture(request.match_info["item"])
     if found is None:
-        raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this machine.")
+        raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")
     return web.Response(
         body=found, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
     )
