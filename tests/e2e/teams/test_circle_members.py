@@ -69,7 +69,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         assert not b.social.people.view.circles
         assert "Without him" in titles(chiara)
         assert (await a.library.publisher.epoch(garden)).tag not in keys_at(bruno)
-        with pytest.raises(DomainError, match="no audience"):
+        with pytest.raises(DomainError, match="no longer in garden"):
             await note(bruno, "Still here", "garden")
         keys = bruno.env.keys
         late = sign_record(
