@@ -46,7 +46,7 @@ def markdown(page: Page) -> Locator:
     """Switch to the Markdown editor, which the browser remembers, and return its field."""
     if page.locator("form[data-mode]").get_attribute("data-mode") == "visual":
         page.get_by_role("radiogroup", name="Editor").get_by_text("Plain text").click()
-    return page.get_by_label("Text, in Markdown")
+    return page.get_by_label("Text (Markdown)")
 
 
 def select(page: Page, words: str) -> None:

@@ -167,7 +167,7 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
         page = visit.page
         page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("Rye bread")
-        page.get_by_label("Text, in Markdown").fill("Rye needs more water than wheat.")
+        page.get_by_label("Text (Markdown)").fill("Rye needs more water than wheat.")
         page.get_by_text("Only me").click()
         page.get_by_role("button", name="Publish").click()
         expect(page.locator(".bar")).to_contain_text("Only you can read")

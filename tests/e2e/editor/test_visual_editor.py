@@ -190,7 +190,7 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             expect(text).to_contain_text("Clean up")
             expect(markdown(page)).to_have_value(new := new.replace("Clean", "Clean up"))
             page.reload()
-            page.get_by_label("Text, in Markdown").fill(new := new.replace("24", "36"))
+            page.get_by_label("Text (Markdown)").fill(new := new.replace("24", "36"))
             page.get_by_text("Visual", exact=True).click()
             expect(text.get_by_role("cell", name="36")).to_be_visible()
             made = published(page, anna, "Done")

@@ -28,7 +28,6 @@ DETAILS = re.compile(
     r'{% call parts\.details\(.*?{% endcall %}|<details class="details".*?</details>', re.DOTALL
 )
 COMMAND = re.compile(r"<code>pkn ([a-z]+)")
-TERMINAL_ONLY = {"web", "up", "device", "import", "verify"}
 TEMPLATES = sorted(Path(web.__file__).with_name("templates").rglob("*.html"))
 
 
@@ -60,7 +59,7 @@ def test_technical_words_stand_behind_details() -> None:
 
 
 def test_commands_are_named_only_where_the_page_has_no_way() -> None:
-    assert {name for one in TEMPLATES for name in COMMAND.findall(one.read_text("utf-8"))} <= TERMINAL_ONLY
+    assert [one.name for one in TEMPLATES if COMMAND.search(in_sight(one))] == []
 
 
 @pytest.mark.parametrize(
