@@ -27,6 +27,7 @@ from pknd.storage.store.records.deliveries import (
     count_undelivered,
     linked_files,
     stages_of,
+    waiting_stage,
 )
 from pknd.storage.store.social.peers import last_heard
 from pknd.storage.store.store import Store
@@ -64,13 +65,21 @@ class Deliveries:
         self._post = post
         self._store, self._people, self._network, self._receipts = store, people, network, receipts
         self._counts: list[tuple[str, int, int, int, int]] = []
-        self._counted_at = -1
+        self._counted_at = self._staged_at = -1
+        self._stage = 0
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
         """Count what waits. This reads the store only after a change."""
         if (stamp := self._store.changes.count(*_TOPICS)) != self._counted_at and not self._store.is_damaged:
             self._counts, self._counted_at = await self._store.read(count_undelivered), stamp
         return tuple(self._group(*row) for row in self._counts if self._has_readers(row[0]))
+
+    async def stage_in_teams(self) -> str | None:
+        """Say where work for the user's teams waits, if any does. Each view asks, so this counts nothing."""
+        if (stamp := self._store.changes.count(*_TOPICS, Topic.PEOPLE)) != self._staged_at:
+            work = partial(waiting_stage, audiences=self._people.view.circles)
+            self._stage, self._staged_at = await self._store.read(work), stamp
+        return _NAMES.get(self._stage)
 
     async def checked(self) -> tuple[Undelivered, ...]:
         """Count what waits, after asking the connected readers if one request can do that."""

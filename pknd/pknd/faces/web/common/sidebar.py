@@ -258,9 +258,8 @@ async def _copies(face: Face) -> str:
     """Say if the user's work for teams is safe, posted or waiting. Empty without colleagues."""
     if not any(face.services.people.view.colleagues.values()):
         return ""
-    teams = face.services.collections.circle_names()
-    stages = {one.stage for one in await face.services.deliveries.undelivered() if one.audience in teams}
-    return "safe" if not stages else "posted" if stages == {MAILBOX} else "waiting"
+    stage = await face.services.deliveries.stage_in_teams()
+    return "safe" if stage is None else "posted" if stage == MAILBOX else "waiting"
 
 
 def _open_in(request: web.Request) -> _Open:

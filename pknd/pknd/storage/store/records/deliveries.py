@@ -123,6 +123,18 @@ def count_undelivered(db: sqlite3.Connection) -> list[tuple[str, int, int, int, 
     ).fetchall()
 
 
+def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> int:
+    """Return the stage of one record that waits, or 0. It is MAILBOX only if all are there."""
+    query = (
+        f"SELECT stage FROM {_ROWS} WHERE stage AND (stage = ?) = ? AND {_CURRENT}"  # noqa: S608
+        f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
+    )
+    for is_posted in (False, True):
+        if row := db.execute(query, (Stage.MAILBOX, is_posted, *audiences)).fetchone():
+            return int(row[0])
+    return 0
+
+
 def stages_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
     """List (id, kind, audience, stage) of those versions and comments that wait."""
     query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
