@@ -61,6 +61,7 @@ class Sites:
         addresses: FormerAddresses | None = None,
         *,
         as_pages: bool = False,
+        for_team: bool = False,
         wanted: Iterable[Path] = (),
         everything: bool = False,
     ) -> None:
@@ -70,6 +71,7 @@ class Sites:
             if export.format.is_wiki:
                 self.addresses.of_export(export.format.place)  # Given ones are remembered.
         self.as_pages = as_pages
+        self._for_team = for_team
         self.held: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
         self._unfolded = unfolded
@@ -90,7 +92,11 @@ class Sites:
     def holds_back(self, path: Path) -> bool:
         """Tell whether a file is scaffolding that stays out, unless a page links to it."""
         site = self._site_of(path)
-        if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
+        if (
+            site is None
+            or self._everything
+            or not is_scaffolding(path, site.layout, as_pages=self.as_pages, for_team=self._for_team)
+        ):
             return False
         return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
 

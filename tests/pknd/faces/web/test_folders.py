@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import AsyncExitStack
 from pathlib import Path
 
 import pytest
@@ -156,8 +157,10 @@ async def test_an_import_is_one_entry_and_only_a_changed_file_leaves_the_trash(t
 @pytest.mark.slow
 async def test_own_notes_are_in_the_trash_of_both_machines_until_they_are_deleted(tmp_path: Path) -> None:
     laptop = another_machine(ann := Inside("Ann", tmp_path))
-    async with ann.running(), laptop.running(), browser_of(ann.daemon) as browser:
+    async with ann.running(), browser_of(ann.daemon) as browser, AsyncExitStack() as stack:
         await join(laptop, ann)
+        await stack.enter_async_context(laptop.running())
+        await meet(laptop, ann)
         await add(ann, "Diary", kind=Kind.NOTE, to="private")
         recipe = await add(ann, "Recipe", kind=Kind.NOTE, to="public")
         await trash(browser, "path=/hr")

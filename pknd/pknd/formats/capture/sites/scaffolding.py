@@ -37,18 +37,19 @@ _SETTINGS = (".yml", ".yaml", ".json", ".toml", ".cfg", ".ini")
 _THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "overrides", "static", "src", "theme"})
 
 
-def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
+def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool, for_team: bool = False) -> bool:
     """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
     An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
     pages. Otherwise only a known site's build files, and a wiki's sidebar, header and footer count.
+    A team gets no build files or tools in either case.
     """
     name, suffix = path.name, path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:
         return True
-    if (as_pages or layout.generator is not Generator.NONE) and _BUILD_FILE.fullmatch(name):
+    if (as_pages or for_team or layout.generator is not Generator.NONE) and _BUILD_FILE.fullmatch(name):
         return True
-    if as_pages and _is_tool(path):
+    if (as_pages or for_team) and _is_tool(path):
         return True
     if not as_pages or layout.generator is Generator.NONE:
         return as_pages and name in FOLDER_ORDERS
