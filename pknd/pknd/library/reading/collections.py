@@ -24,7 +24,6 @@ from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.base.folder_names import readable_name
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.editing.filing import place_items, set_folders
 from pknd.library.editing.moves import no_folder, plan_move
@@ -40,6 +39,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of

@@ -15,7 +15,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest
-from pknd.base.folder_names import readable_name
+from pknd.storage.store.records.folder_names import readable_name
 from tests.support.authoring import seen
 from tests.support.folders import imported, write
 from tests.support.inside import Inside

@@ -10,7 +10,7 @@ from typing import NamedTuple, TypeAlias
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_RANK, TOP
 from pkn_protocol.records.rosters import name_in
-from pknd.base.folder_names import readable_name
+from pknd.storage.store.records.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
 from pknd.storage.store.records.lookup import Filter, filter_clauses
 from pknd.storage.store.records.places import (
