@@ -63,7 +63,7 @@ async def test_the_shown_words_open_the_downloaded_backup(
     )
     assert done.items == 1
     assert (await browser.send("/machine/words", words="some other words"))[0] == 422
-    assert "They are not on this machine" in (await browser.send("/machine/words", words=words.title()))[1]
+    assert "They are not on this computer" in (await browser.send("/machine/words", words=words.title()))[1]
 
 
 async def test_an_export_is_a_zip_file_and_leaves_nothing_behind(anna: Inside, browser: Browser) -> None:
