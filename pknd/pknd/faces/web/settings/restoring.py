@@ -108,5 +108,9 @@ async def _go_on(request: web.Request) -> web.StreamResponse:
     face, warnings = request.app[FACE], []
     if field(await face.form(request), "login"):
         warnings += await try_install((await face.services.status.status()).home)
+    report = await request.app[NEXT_HOME].report()
     await request.app[NEXT_HOME].forget_report()
+    if report and report["way"] == "words":
+        # Friends do not keep the choice to be in a team, and there is nothing to review yet.
+        return face.saved(request, "/circles", warnings)
     return face.saved(request, "/review" if (await face.services.review.review()).waiting else "/", warnings)
