@@ -12,10 +12,12 @@ from jinja2.runtime import LoopContext
 
 import pknd
 from pkn_protocol import control
+from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
 from pknd.library.reading.collections import Branch
 from pknd.library.reading.folders import TrashPlan
 from pknd.library.reading.recent_changes import Change
+from pknd.storage.backup.envelope import Header
 from pknd.storage.store.records.trees import Entry
 from tests.support.page import Browser, anna, browser, published
 
@@ -45,7 +47,8 @@ def names_in_python(file: Path) -> set[object]:
 def unknown_names(folder: Path, planted: str = "") -> set[str]:
     """Find the variables and attributes in templates that neither the source nor a template defines."""
     sources = [*folder.rglob("*.py"), *Path(control.__file__).parent.glob("*.py")]
-    sources += [Path(inspect.getfile(one)) for one in (Heading, Entry, Branch, TrashPlan, Change)]
+    shown = (Heading, Entry, Branch, TrashPlan, Change, Header, Notifications)
+    sources += [Path(inspect.getfile(one)) for one in shown]
     known, used = OF_JINJA.union(*map(names_in_python, sources)), set[str]()
     for text in (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html"))):
         tree = Environment().parse(text)
