@@ -21,7 +21,7 @@ ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/t
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
+.PHONY: editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows installer mutants check bench lock docs clean
 
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
@@ -62,7 +62,7 @@ test-long:
 	$(MAKE) --keep-going --jobs=1 $(LONG_STAGES)
 
 test-long-sizes: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis" $(addprefix --ignore=,$(ALONE) tests/packaging)
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis" $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
 
 test-long-alone: bytecode
 	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m long $(ALONE)
@@ -79,6 +79,9 @@ test-long-installs: bytecode
 test-windows: bytecode
 	$(BIN)/python -m tests.windows $(ARGS)
 
+installer: $(STAMP)
+	$(BIN)/python -m tools.installer $(ARGS)
+
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)
 
@@ -86,7 +89,7 @@ check: $(STAMP) $(NPM_STAMP)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
-	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli
+	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli tools/installer/pkn_setup
 	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
 	$(BIN)/lint-imports
 	npm run --silent check
@@ -103,4 +106,4 @@ lock: $(STAMP)
 	$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
 
 clean:
-	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine build/installer .mypy_cache .ruff_cache .pytest_cache .hypothesis

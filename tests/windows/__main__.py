@@ -1,6 +1,6 @@
 """`python -m tests.windows [ARGUMENTS]` runs pytest on Windows' Python; on Linux under Wine.
 
-Without arguments it runs `selection.txt`, and on Linux also the tests with a peer on each system.
+Without arguments it runs `selection.txt`, and on Linux also the tests of the setup and beside a Linux peer.
 """
 
 from __future__ import annotations
@@ -37,7 +37,13 @@ def main(arguments: list[str]) -> int:
     wine.set_up()
     if arguments:
         return under_wine(arguments)
-    beside_linux = [sys.executable, "-m", "pytest", "tests/windows/test_beside_linux.py"]
+    beside_linux = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "tests/windows/test_beside_linux.py",
+        "tests/windows/test_setup.py",
+    ]
     return max(under_wine(selection()), subprocess.call(beside_linux), key=abs)
 
 

@@ -7,19 +7,21 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+
+from tools.installer.tools import PYTHON
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "build" / "wine"
 DRIVE_C = FOLDER / "prefix" / "drive_c"
 SCRIPTS = DRIVE_C / "pkn env" / "Scripts"
-_BASE = DRIVE_C / "python"
+BASE = DRIVE_C / "python"
 _STAMP = FOLDER / "installed"
-_VERSION = "3.11"
-"""Later ones call functions that Wine 8 lacks."""
 _FOR_TESTS = ("editables", "hatchling", "hypothesis", "pycddl", "pytest", "pytest-asyncio", "pytest-timeout")
+_PROGRAMS = {"wine": "wine wine64", "ld": "binutils", "makensis": "nsis", "Xvfb": "xvfb", "npm": "npm"}
+"""With Debian's packages."""
 _SECONDS = 900
 
 ENVIRONMENT = {
@@ -51,10 +53,10 @@ def set_up() -> None:
         if not SCRIPTS.exists():
             _run("wine", "winecfg", "-v", "win10")
             _install_python()
-            _run("wine", _BASE / "python.exe", "-m", "venv", rf"C:\{SCRIPTS.parent.name}")
+            _run("wine", BASE / "python.exe", "-m", "venv", rf"C:\{SCRIPTS.parent.name}")
         _run(
             *(sys.executable, "-m", "uv", "pip", "install", "--only-binary", ":all:"),
-            *("--python-version", _VERSION, "--python-platform", "windows"),
+            *("--python-version", PYTHON, "--python-platform", "windows"),
             *("--target", SCRIPTS.parent / "Lib" / "site-packages"),
             *("--constraints", "requirements/dev.txt", "--requirements", "pyproject.toml", *_FOR_TESTS),
         )
@@ -66,7 +68,7 @@ def set_up() -> None:
 
 
 @contextmanager
-def serving(*prefix: str) -> Iterator[None]:
+def serving(*prefix: str, environment: Mapping[str, str] = ENVIRONMENT) -> Iterator[None]:
     """Run Wine's server, which makes all sockets, behind a command such as `ip netns exec NAME`.
 
     In the end it takes all its processes along.
@@ -77,7 +79,7 @@ def serving(*prefix: str) -> Iterator[None]:
         nothing = subprocess.DEVNULL
         subprocess.run(
             command,
-            env=ENVIRONMENT,
+            env=environment,
             stdin=nothing,
             stdout=nothing,
             stderr=nothing,
@@ -95,29 +97,29 @@ def serving(*prefix: str) -> Iterator[None]:
 
 
 def _find_programs() -> None:
-    if not (shutil.which("wine") and shutil.which("ld")):
+    if missing := " ".join(packages for name, packages in _PROGRAMS.items() if not shutil.which(name)):
         if os.geteuid() != 0 or not shutil.which("apt-get"):
-            sys.exit("These tests need Wine and binutils. On Debian: apt-get install wine wine64 binutils")
+            sys.exit(f"These tests need more programs. On Debian: apt-get install {missing}")
         _run("apt-get", "update")
-        _run("apt-get", "install", "--yes", "--no-install-recommends", "wine", "wine64", "binutils")
+        _run("apt-get", "install", "--yes", "--no-install-recommends", *missing.split())
     if not (SCRIPTS.exists() or shutil.which("micromamba")):
         sys.exit("These tests need micromamba, which fetches Windows' Python from conda-forge")
 
 
 def _install_python() -> None:
-    shutil.rmtree(_BASE, ignore_errors=True)
+    shutil.rmtree(BASE, ignore_errors=True)
     _run(
-        *("env", "CONDA_OVERRIDE_WIN=10", "micromamba", "create", "--yes", "--prefix", _BASE),
-        *("--platform", "win-64", "--override-channels", "--channel", "conda-forge", f"python={_VERSION}"),
+        *("env", "CONDA_OVERRIDE_WIN=10", "micromamba", "create", "--yes", "--prefix", BASE),
+        *("--platform", "win-64", "--override-channels", "--channel", "conda-forge", f"python={PYTHON}"),
     )
     # Wine would take it for Lib.
-    shutil.rmtree(_BASE / "lib", ignore_errors=True)
+    shutil.rmtree(BASE / "lib", ignore_errors=True)
     # Wheels written in Rust get random bytes from a library that Wine 8 lacks. This one forwards the call.
     exports, empty = FOLDER / "random.def", FOLDER / "empty.o"
     exports.write_text("EXPORTS\nProcessPrng=advapi32.SystemFunction036\n", "ascii")
     _run("as", os.devnull, "-o", empty)
     _run("objcopy", "--output-target=pe-x86-64", empty)
-    _run("ld", "-mi386pep", "--shared", "--entry=0", exports, empty, "-o", _BASE / "bcryptprimitives.dll")
+    _run("ld", "-mi386pep", "--shared", "--entry=0", exports, empty, "-o", BASE / "bcryptprimitives.dll")
 
 
 def _fingerprint() -> str:

@@ -59,7 +59,7 @@ def repair(app: App, yes: bool) -> None:
         found = _repair(app)
         failure: Failure | None = None
         try:
-            start_daemon(app, _last_options(app))
+            start_daemon(app, last_options(app))
         except Failure as error:
             failure = error
         _tell(app, {**found, "started": failure is None})
@@ -126,7 +126,7 @@ def _ask(problem: str | None) -> None:
     confirm(f"{what[:1].upper()}{what[1:]}. Stop pknd and repair it?", otherwise="nothing was changed")
 
 
-def _last_options(app: App) -> list[str]:
+def last_options(app: App) -> list[str]:
     """Return the options of the daemon's last start, so that it listens at the same address."""
     try:
         given = json.loads((app.home / "last-start.json").read_text("utf-8"))

@@ -1,0 +1,1 @@
+"""Build of the setup for Windows, on Linux."""
