@@ -76,8 +76,9 @@ def set_on_path(folder: Path, *, present: bool) -> None:
         winreg.SetValueEx(key, "Path", 0, kind, edit_search_path(path, str(folder), present=present))
     # Explorer then gives it to new terminals. A window that hangs learns of it at the next login.
     with suppress(pywintypes.error):
-        message: Any = (win32con.HWND_BROADCAST, win32con.WM_SETTINGCHANGE, 0, "Environment")
-        win32gui.SendMessageTimeout(*message, win32con.SMTO_ABORTIFHUNG, _BROADCAST_MILLISECONDS)
+        send: Any = win32gui.SendMessageTimeout  # its stub refuses a string
+        message = (win32con.HWND_BROADCAST, win32con.WM_SETTINGCHANGE, 0, "Environment")
+        send(*message, win32con.SMTO_ABORTIFHUNG, _BROADCAST_MILLISECONDS)
 
 
 def _find_processes(programs: Sequence[Path]) -> Iterator[psutil.Process]:
