@@ -15,6 +15,7 @@ from pkn_cli.commands.repair import last_options
 from pkn_cli.context import App
 from pkn_cli.service.manager import daemon_command, errors_file, manager_of
 from pkn_client.process import daemon_process
+from pkn_system import system
 from pkn_system.home import home_folder
 from pknd.base.version import VERSION
 from pknd.main import load_daemon
@@ -55,6 +56,7 @@ def resume() -> None:
 
 def finish() -> None:
     """Make this the user's pkn, in place of one that was installed in another way."""
+    system.prepare_icon_process()  # or the login shortcuts would run the daemon with pythonw.exe
     tools, usual = find_uv_tools(os.environ), home_folder(None)
     try:
         _call_desktop("--install")
