@@ -144,6 +144,8 @@ def new_laptop(folder: Path, host: Host) -> Iterator[Laptop]:
             assert not laptop.call(
                 "reg", "add", r"HKCU\Software\Wine\WineBrowser", "/v", "Browsers", "/d", browser
             )
+            # A window keeps Explorer running. Wine would start it from any process, and hold its pipes.
+            laptop.call("start", "/min", "notepad")
             yield laptop
             for log in (folder / "errors", laptop.program / "setup.log", laptop.home / "pknd.log"):
                 if log.exists():
