@@ -1,4 +1,4 @@
-// The owner, heads, late versions, position and trash of a circle's item, by docs/spec/pages.md. Texts are not merged here.
+// The owner, heads, late versions, position and trash of an item, by docs/spec/pages.md. Texts are not merged here.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import { blake2b } from '@noble/hashes/blake2b'
@@ -41,7 +41,9 @@ function lateOf (versions, adminDrops, links) {
   return { level, late: versions.filter(one => !followed.has(one.id)).sort(compare).reverse().map(one => one.id) }
 }
 
-function stateOf (records, admin) {
+const hasBatch = one => one.batch instanceof Uint8Array && one.batch.length === 8
+
+function stateOf (records, { admin, circle }) {
   const [drops, places] = ['drop', 'place'].map(kind => records.filter(one => one.kind === kind))
   const versions = records.filter(one => !drops.includes(one) && !places.includes(one))
   const owner = ownerOf(versions, drops)
@@ -66,7 +68,8 @@ function stateOf (records, admin) {
   }
 
   const position = greatest([...heads.map(one => positionOf(one.id)), ...places.filter(one => one.path && counts(one))])
-  const trash = greatest(places.filter(one => one.trash === false || (one.trash && counts(one))))?.trash || []
+  const maySet = one => one.audience === circle ? !one.trash || counts(one) : one.author === owner && (!one.trash || hasBatch(one))
+  const trash = greatest(places.filter(one => one.trash !== undefined && maySet(one)))?.trash || []
   return {
     owner,
     level,
@@ -86,9 +89,12 @@ export function checkPages (vectors, check, { cidOf, verifies }) {
       check(verifies(fields), `${vector.name}: a signature does not hold`)
       return { ...fields, id: String(cid), bytes: cid.bytes, author: hex(fields.author), replaces: (fields.replaces ?? []).map(String) }
     })
-    for (const [name, value] of Object.entries(stateOf(records, vectors.admin))) {
+    for (const [name, value] of Object.entries(stateOf(records, vectors))) {
       check(JSON.stringify(value) === JSON.stringify(vector[name]), `${vector.name}: ${name} differs`)
     }
+  }
+  for (const { block, valid } of vectors.fields.filter(one => one.field === 'batch')) {
+    check(hasBatch(dagCbor.decode(Buffer.from(block, 'hex'))) === valid, 'a batch is read otherwise')
   }
   const hash = text => hex(blake2b(Buffer.from(text), { dkLen: 8 }))
   const wanted = key => 'ffffff' + hex(blake2b(Buffer.from(key), { dkLen: 5 }))

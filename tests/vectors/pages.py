@@ -27,16 +27,16 @@ def _author(person: int) -> AuthorId:
 CIRCLE = named_circle(_author(ANNA), "aero")
 
 
-def _signed(person: int, kind: str, body: Body, **fields: Any) -> Record:
+def _signed(person: int, kind: str, body: Body, audience: str = CIRCLE, **fields: Any) -> Record:
     device = Ed25519Key.from_seed(bytes([person + 16]) * 32)
-    return sign_record(author=_author(person), key=device, kind=kind, body=body, audience=CIRCLE, **fields)
+    return sign_record(author=_author(person), key=device, kind=kind, body=body, audience=audience, **fields)
 
 
 class _Story:
     """The records of an item that Ben begins. A record's number is its place here, and dates it."""
 
-    def __init__(self, kind: str = "page") -> None:
-        self.kind = kind
+    def __init__(self, kind: str = "page", audience: str = CIRCLE) -> None:
+        self.kind, self.audience = kind, audience
         self.records: list[Record] = []
         self.texts: dict[int, str] = {}
         self.edit(BEN, _BASE, path="/", tags=("old",))
@@ -58,8 +58,8 @@ class _Story:
     def move(self, person: int, path: str, rank: str) -> _Story:
         return self._add(person, "place", Unknown(), (), {"path": path, "rank": rank})
 
-    def trash(self, person: int, *heads: int) -> _Story:
-        return self._add(person, "place", Unknown(), (), {"trash": self._links(heads) or False})
+    def trash(self, person: int, *heads: int, **marks: Value) -> _Story:
+        return self._add(person, "place", Unknown(), (), {"trash": self._links(heads) or False} | marks)
 
     def case(
         self, name: str, *heads: int, gone: tuple[int, ...] = (), late: tuple[int, ...] = (), **answers: Any
@@ -95,7 +95,7 @@ class _Story:
     ) -> _Story:
         item = self.records[0].id if self.records else None
         replaces, time = tuple(self.records[number].id for number in named), TIME + len(self.records)
-        self.records.append(_signed(person, kind, body, time=time, item=item, replaces=replaces, extra=extra))
+        self.records.append(_signed(person, kind, body, self.audience, time=time, item=item, replaces=replaces, extra=extra))
         return self
 
 
@@ -201,6 +201,19 @@ def _states() -> list[dict[str, Any]]:
     ]
 
 
+def _own_trash() -> list[dict[str, Any]]:
+    def trashed(person: int, batch: bytes = bytes(8)) -> _Story:
+        return _Story("page", "trusted").edit(BEN, "mine\n", 0).trash(person, 1, batch=batch, below=0)
+
+    return [
+        trashed(BEN).case("an owner's trash outside circles", 1, trashed=True),
+        trashed(BEN, bytes(7)).case("outside circles the trash needs a batch", 1),
+        trashed(ANNA).case("outside circles only the owner trashes", 1),
+        trashed(BEN).trash(CLEO).case("outside circles only the owner restores", 1, trashed=True),
+        trashed(BEN).trash(BEN).case("restoring needs no batch", 1),
+    ]
+
+
 FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
     ("page", "owner", [bytes(32)], [bytes(31), "Ben"]),
     ("page", "formerly", [bytes(8), bytes(64)], [b"", bytes(9), bytes(72), ["Handbook"]]),
@@ -213,11 +226,13 @@ FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
     ("page", "cleaned", [1, 2**48], [-1, 2**48 + 1, True]),
     ("page", "ended", ["erased", "moved"], ["gone", True]),
     ("page", "annex", [_LINKS[0]], [_LINKS[:1], bytes(36), CidLink(raw_cid(b""))]),
+    ("page", "batch", [bytes(8)], [bytes(7), "8 chars."]),
     ("drop", "cleaned", [1], ["1"]),
     ("drop", "ended", ["erased", "moved"], [["moved"]]),
     ("drop", "owner", [bytes(32)], [bytes(33)]),
     ("drop", "over", [_LINKS[:16]], [[], _LINKS[:17], _LINKS[:1] * 2, [CidLink(raw_cid(b""))]]),
     ("place", "trash", [False, _LINKS[:64]], [True, [], _LINKS]),
+    ("place", "batch", [bytes(8)], [bytes(9), True]),
     ("place", "path", ["/"], ["hr", "/hr/"]),
     ("place", "folder", ["/hr"], ["/.."]),
     ("place", "rank", ["i"], ["0"]),
@@ -247,7 +262,7 @@ def files() -> dict[str, Any]:
     return {
         "circle": CIRCLE,
         "admin": _author(ANNA).hex(),
-        "states": [*_states(), *_erasures()],
+        "states": [*_states(), *_erasures(), *_own_trash()],
         "fields": [
             {"field": field, "block": with_field(kind, field, value).block.hex(), "valid": values is valid}
             for kind, field, valid, malformed in FIELDS

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.pages.rights import Knowledge
 from pkn_protocol.pages.rules import item_state
+from pkn_protocol.records.batches import BATCH, batch_of
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.codec import decode_record, verify_record
 from pkn_protocol.records.drops import read_drop
@@ -44,6 +45,8 @@ def field_of(record: Record, name: str) -> object:
         return read_seen(record)
     if record.kind == "place":
         return getattr(read_placement(record), name)
+    if name == BATCH:
+        return batch_of(record)
     value = getattr(record.body if record.is_item else read_drop(record), name)
     return None if value is False or value == () else value
 
