@@ -89,7 +89,7 @@ async def test_a_draft_outlasts_a_restore_and_a_repair_and_its_words_a_move(
         assert repair.repair(ada.folder, now=ada.now()).repaired
         await ada.start()
         await change_audience(ada.daemon, item, "private")
-        await settle()
+        await settle(20)  # The closed tab first gets some seconds to save its text.
         [note] = await kept(ada)
         assert "pike and carp" in note and not ada.env.store.read_now(draft_rows)
 
