@@ -87,6 +87,8 @@ class Server:
             try:
                 reply = await self._send(method, url, headers, data, most, middlewares)
             except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
+                # Back in the office, a firewall may accept a direct connection and then cut it.
+                self._last_way = {}
                 failure = broken(url.host or "", error)
                 if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
                     break
