@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.records.model import Comment, Item
+from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.links.mention_names import Names
 from pknd.social.trust.view import PeopleView
@@ -18,12 +19,22 @@ _BEFORE_CHARS = 60
 """Of a longer line, so much stays before the name."""
 _SOURCE_CHARS = 2000
 """Markdown read on each side of the name. Links make it much longer than its words."""
+_LINES = Memo(2000)
+"""By version. Home and the inbox would read and parse each whole page at every view."""
 
 
 def line_in_page(db: sqlite3.Connection, files: BlockFiles, view: PeopleView, heads: Sequence[Held]) -> str:
     """Return the line from the first of these versions that has it; empty if none does."""
-    texts = ((held, read_text(db, files, held, most=SHOWN_TEXT_BYTES)) for held in heads)
-    return next((line for held, text in texts if (line := line_in(view, held, text or ""))), "")
+    return next((line for held in heads if (line := _line_in_version(db, files, view, held))), "")
+
+
+def _line_in_version(db: sqlite3.Connection, files: BlockFiles, view: PeopleView, held: Held) -> str:
+    own_name = Names(view, (), held.record.audience or "").public(view.me)
+    slot: Slot[str] = _LINES.slot((view.me, held.record.id), stamp=own_name)
+    if slot.value is not None:
+        return slot.value
+    text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
+    return "" if text is None else slot.keep(line_in(view, held, text))
 
 
 def line_in(view: PeopleView, held: Held, text: str) -> str:
