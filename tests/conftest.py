@@ -102,6 +102,8 @@ def _lacks(what: str) -> str | None:
     if what == "delay":
         found = shutil.which("vde_switch") and shutil.which("wirefilter") and Path("/dev/net/tun").exists()
         return None if found else "a delay needs vde-switch, vde-wirefilter and tap devices"
+    if what == "no desktop":
+        return None if sys.platform == "linux" else "it would notify on the real desktop"
     if what == "dunst":
         missing = [name for name in ("dunst", "dbus-daemon", "Xvfb", "xdotool") if shutil.which(name) is None]
         return f"{', '.join(missing)}: not installed" if missing else None

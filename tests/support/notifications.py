@@ -59,6 +59,8 @@ class Desktop:
         self.service = self._start("dunst", "-config", f"{self._folder}/dunstrc")
         bus = "org.freedesktop.DBus"
         wait_for("dunst", lambda: self._call(bus, bus, "NameHasOwner", "s", (_NAME,))[0])
+        # It has its name before it is ready to answer.
+        self.count()
 
     def stop(self) -> None:
         _end(self.service)

@@ -24,6 +24,24 @@ BY_WORKER = """async () => {
 }"""
 
 
+def test_a_browser_that_was_allowed_earlier_goes_on(whole_chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno, raised = Node("Anna", tmp_path), Node("Bruno", tmp_path), list[str]()
+    with running(anna, bruno):
+        anna.connect(bruno)
+        trust_each_other(anna, bruno)
+        visit = Visit(whole_chromium, bruno, permissions=["notifications"])
+        visit.context.expose_function("raised", lambda title: raised.append(title))
+        visit.context.add_init_script(f"localStorage.setItem('notify', 'on'); {NOTED}")
+        visit.page.goto(urljoin(visit.page.url, "/inbox"))
+        expect(visit.page.get_by_text("This browser tells you")).to_be_visible()
+        anna.publish("# Plan\n\n@Bruno books it.")
+        wait_for("the notification", lambda: visit.page.title() and raised == ["Anna mentioned you in Plan"])
+        visit.page.get_by_role("button", name="Turn off notifications").click()
+        expect(visit.page.get_by_role("button", name="Turn on notifications")).to_be_visible()
+        visit.close()
+
+
+@pytest.mark.needs("no desktop")
 def test_a_browser_like_androids_notifies_by_a_worker(whole_chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
     with running(anna, bruno):
@@ -40,6 +58,7 @@ def test_a_browser_like_androids_notifies_by_a_worker(whole_chromium: Browser, t
         visit.close()
 
 
+@pytest.mark.needs("no desktop")
 def test_eight_tabs_count_live_and_notify_once(whole_chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
     with running(anna, bruno):

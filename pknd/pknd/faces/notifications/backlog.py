@@ -76,15 +76,20 @@ class Backlog:
         fresh = [one for seq, one in unread.items() if self._keys[seq] not in known]
         if not (count := len(worded) + len(fresh)):
             return None
-        for line in (read_line(db, one) for one in fresh[:_NAMED]):
-            worded.append(word_news(line, is_restricted=self._is_restricted(db, line.item.item)))
+        for one in fresh[:_NAMED]:
+            line = read_line(db, one)
+            # A remark may have fewer readers than its item, as the note of a share does.
+            hides = self._is_restricted(db, line.item.item) or self._may_be_section(one.audience or PUBLIC)
+            worded.append(word_news(line, is_restricted=hides))
         former = [key for key in stored if key not in present][:_FORMER_KEYS]
         return Pending(word_burst(worded[:_NAMED], count), [*present, *former])
 
     def _is_restricted(self, db: sqlite3.Connection, item: str) -> bool:
-        """Tell whether an item may have a section's words. A private copy of erased words may."""
         held = current_version(db, parse_cid(item))
-        audience = PRIVATE if held is None else held.record.audience or PUBLIC
+        return held is None or self._may_be_section(held.record.audience or PUBLIC)
+
+    def _may_be_section(self, audience: str) -> bool:
+        """Tell whether a record may have a section's words. A private copy of erased words may."""
         if (circle := self._people.view.circles.get(audience)) is not None:
             return bool(followed_team(circle))
         return audience == PRIVATE or name_in(audience) is not None

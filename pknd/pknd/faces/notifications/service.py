@@ -55,6 +55,7 @@ class Notifications:
         self._is_catching_up, self._sign_in = is_catching_up, sign_in
         self._wakeup = env.store.changes.wakeup(*_CAUSES)
         self._browsers: list[Show] = []
+        self._phones: dict[str, Show] = {}
         self._notifier: Notifier | None = None
         self._turn = asyncio.Lock()
         self._clicks = Tasks()
@@ -90,8 +91,10 @@ class Notifications:
             self._browsers.remove(show)
 
     async def serve_phone(self, name: str, show: Show) -> None:
-        """Notify on a phone, until the caller is cancelled."""
-        await self._serve(name, show, self._env.store.changes.wakeup(*_CAUSES), lambda: True)
+        """Notify on a phone until it listens anew. A stream that it left in its sleep still takes writes."""
+        self._phones[name] = show
+        wakeup = self._env.store.changes.wakeup(*_CAUSES)
+        await self._serve(name, show, wakeup, lambda: self._phones[name] is show)
 
     async def reaches_system(self) -> bool:
         """Tell whether the user has agreed, and the system takes notifications now."""
@@ -116,7 +119,8 @@ class Notifications:
 
         backlog, is_woken = Backlog(self._env, self._people, self._news, screen), False
         while is_wanted():
-            if await backlog.pending():
+            # After a change the look waits too, since a large sync would cause one each second.
+            if is_woken or await backlog.pending():
                 await asyncio.sleep(0 if is_woken else PAUSE_SECONDS)
                 await self._wait_for_quiet()
                 # The user may have read, signed or switched off meanwhile.
@@ -128,7 +132,7 @@ class Notifications:
 
     async def _wait_for_quiet(self) -> None:
         began = self._env.monotonic()
-        arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS)
+        arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:
             has_more = await arrivals.wait(0, gather=QUIET_SECONDS)
             limit = _CATCH_UP_SECONDS if self._is_catching_up() else _BURST_SECONDS if has_more else 0

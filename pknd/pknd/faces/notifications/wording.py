@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import date
 
 from pkn_protocol.control.items import Comment
-from pkn_protocol.control.news import NewsLine
+from pkn_protocol.control.news import ERASURE_LATE, LATE, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.values import value_class
@@ -33,7 +33,9 @@ def word_news(line: NewsLine, *, is_restricted: bool) -> Notification:
     act = f"{_name(line.by or line.comment or line.item)} {told.act}"
     if is_restricted:
         return _plain(f"{act} {_UNNAMED}", "", told.address)
-    return _plain(f"{act} {line.item.title}", line.event_words[1] if line.event else told.quote, told.address)
+    # The system would keep the erased words that such a title may have.
+    title = "a page" if line.event in (LATE, ERASURE_LATE) else line.item.title
+    return _plain(f"{act} {title}", line.event_words[1] if line.event else told.quote, told.address)
 
 
 def word_request(
@@ -57,7 +59,8 @@ def word_burst(first: Sequence[Notification], count: int) -> Notification:
     """Join `count` entries into one notification, which names the first few."""
     if count == 1:
         return first[0]
-    return _plain(f"{count:,} entries in your inbox", " · ".join({one.title: 0 for one in first}), "/inbox")
+    titles = dict.fromkeys(one.title for one in first)
+    return _plain(f"{count:,} new entries in your inbox", " · ".join(titles), "/inbox")
 
 
 def _due(due: date, today: date) -> str:

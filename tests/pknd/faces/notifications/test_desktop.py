@@ -11,6 +11,7 @@ import pytest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_system.notifiers.apple_script import ScriptNotifier
 from pknd.faces.notifications import service
+from tests.support.harness import WAIT_SECONDS
 from tests.support.inside import until
 from tests.support.notifications import desktop, listening_tab
 from tests.support.wiki import page, wiki
@@ -27,7 +28,9 @@ def _short_pauses(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.needs("dunst")
-async def test_a_click_opens_the_comment_and_the_browser_stays_silent(tmp_path, desktop):
+async def test_a_click_opens_the_comment_and_the_browser_stays_silent(tmp_path, desktop, monkeypatch):
+    # On a new machine, dunst first builds its cache of fonts.
+    monkeypatch.setattr("pkn_system.notifiers.session_bus.ANSWER_SECONDS", WAIT_SECONDS)
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben):
         item = await page(anna, "# --help `<i>R&D</i>`")
         await ben.config.set("notifications", "true")

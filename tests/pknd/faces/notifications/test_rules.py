@@ -1,4 +1,4 @@
-"""What is notified of, and when. These daemons have no desktop, so a browser's stream shows it."""
+"""What is notified of, and when. The user has agreed only in a browser, so its stream shows it."""
 
 from __future__ import annotations
 
@@ -9,15 +9,26 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.remarks import CommentRequest, ShareRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
-from pknd.faces.notifications.service import LOOK_SECONDS, PAUSE_SECONDS, QUIET_SECONDS
+from pkn_protocol.control.work import RetractRequest
+from pknd.faces.notifications import service
+from pknd.faces.notifications.service import LOOK_SECONDS, PAUSE_SECONDS
+from tests.support.audience_changes import change_audience
+from tests.support.machines import meet
 from tests.support.notifications import listening_tab
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
 
+QUIET_SECONDS = 10
 SOON = PAUSE_SECONDS + 3 * QUIET_SECONDS
+
+
+@pytest.fixture(autouse=True)
+def _long_quiet(monkeypatch):
+    # A busy machine may take seconds between the comments of a burst.
+    monkeypatch.setattr(service, "QUIET_SECONDS", QUIET_SECONDS)
 
 
 async def taken(shown, seconds=SOON):
@@ -36,7 +47,7 @@ async def test_a_mention_notifies_once_and_a_burst_is_one(tmp_path):
         for number in range(5):
             said = await library.remarks.comment(item, CommentRequest(f"@Ben {number}"))
             await settle(1)
-        assert await taken(shown) == [("5 entries in your inbox", "Anna mentioned you in Plan")]
+        assert await taken(shown) == [("5 new entries in your inbox", "Anna mentioned you in Plan")]
         await library.items.edit(said.id, EditRequest(text="@Ben, corrected"))
         assert await taken(shown) == []
         asked = await ben.daemon.library.remarks.comment(item, CommentRequest("When?"))
@@ -60,7 +71,40 @@ async def test_no_word_of_a_section_shows(tmp_path):
         assert await taken(shown) == [("Anna asks you to read a restricted page", "")]
         for text in ("@Ben layoffs", "@Ben more layoffs"):
             await library.remarks.comment(item, CommentRequest(text))
-        assert await taken(shown) == [("2 entries in your inbox", "Anna mentioned you in a restricted page")]
+        assert await taken(shown) == [
+            ("2 new entries in your inbox", "Anna mentioned you in a restricted page")
+        ]
+
+
+@pytest.mark.slow
+async def test_a_note_to_a_section_and_a_page_moved_there_stay_unnamed(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
+        await anna.daemon.social.circles.new("board", CircleRequest(("Ben",), team=CIRCLE))
+        essay = await ben.daemon.library.items.publish(PublishRequest(text="# Essay", audience="public"))
+        item = await page(ben, "# Layoffs")
+        await anna.daemon.library.remarks.share(essay.item, ShareRequest("board", "For the layoffs"))
+        [shared] = await taken(shown)
+        await change_audience(anna.daemon, item, "board", others=True)
+        [moved] = await taken(shown)
+        assert "layoffs" not in str([shared, moved]).lower()
+
+
+@pytest.mark.slow
+async def test_a_late_edit_does_not_show_its_erased_title(tmp_path):
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben):
+        item = await page(anna, "# Door qqsesame7\n\nIt is red.")
+        await ben.stop()
+        async for _ in anna.daemon.library.items.retract_all(
+            RetractRequest(words="qqsesame7", circle=CIRCLE)
+        ):
+            pass
+        await anna.stop()
+        await ben.start()
+        await change(ben, item, "red", "blue")
+        await anna.start()
+        await meet(anna, ben)
+        async with listening_tab(anna) as shown:
+            assert [title for title, _ in await taken(shown, 2 * SOON)] == ["Ben wrote a version of a page"]
 
 
 @pytest.mark.slow
@@ -79,7 +123,7 @@ async def test_dates_remind_once_across_sleep_and_restarts(tmp_path):
         await page(anna, "# Plan\n\n@Ben")
         await ben.start()
         async with listening_tab(ben) as shown:
-            assert [title for title, _ in await taken(shown)] == ["3 entries in your inbox"]
+            assert [title for title, _ in await taken(shown)] == ["3 new entries in your inbox"]
             await ben.daemon.library.sign_offs.sign(items[1], SignRequest())
             await anna.stop()
             assert await wake(-1, 4) == []
@@ -95,12 +139,11 @@ async def test_dates_remind_once_across_sleep_and_restarts(tmp_path):
 @pytest.mark.slow
 async def test_the_browser_asks_once_and_two_browsers_notify_once(tmp_path):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), browser_of(ben.daemon) as browser:
-        assert "Get notified?" in (await browser.get("/"))[1]
-        assert "Turn on notifications" in (await browser.send("/notifications", notifications="off"))[1]
-        assert "Get notified?" not in (await browser.get("/"))[1]
-        await ben.config.set("notifications", "true")
         await page(anna, "# Plan\n\n@Ben")
         await settle(SOON)
         async with listening_tab(ben) as first, listening_tab(ben) as second:
             await settle(SOON)
             assert len(first + second) == 1
+        assert "Get notified?" in (await browser.get("/"))[1]
+        assert "Turn on notifications" in (await browser.send("/notifications", notifications="off"))[1]
+        assert "Get notified?" not in (await browser.get("/"))[1]

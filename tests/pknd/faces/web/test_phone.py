@@ -277,7 +277,10 @@ async def test_a_phone_notifies_whatever_the_computer_does(tmp_path):
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), phone_of(ben) as paired:
         await ben.config.set("notifications", "false")
         assert 'data-notifications="phone"' in (await paired.get("/inbox"))[1]
-        async with paired.session.get(paired.address + "/notifications/events") as stream:
+        # A phone that fell asleep leaves its first stream open.
+        address = paired.address + "/notifications/events"
+        async with paired.session.get(address) as stale, paired.session.get(address) as stream:
             await published(ada, "# Plan\n\n@Ben", CIRCLE)
             await settle(30)
             assert b"Ada mentioned you in Plan" in stream.content.read_nowait()
+            assert not stale.content.read_nowait()

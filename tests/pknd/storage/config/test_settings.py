@@ -38,6 +38,8 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         max_disk=10 * 2**30,
         backup_folder=str(Path.home() / "Nextcloud" / "backups"),
         web=True,
+        notifications=True,
+        skip_releases=("1.2.0", "1.2.1"),
         outer_address="https://pkn.example.org",
         feed_hours=4.0,
         feed_days=30.0,

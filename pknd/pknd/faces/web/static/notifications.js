@@ -84,8 +84,15 @@ async function prepare(part) {
   part.querySelector("form")?.addEventListener("submit", answer);
   const state = part.getAttribute("data-notifications");
   const [words, button] = [part.querySelector("p"), part.querySelector("button")];
-  if (!(words && button) || state === "off" || (state === "on" && (await systemNotifies()))) return;
+  if (!(words && button)) return;
+  if (state === "unanswered" && isAllowed()) {
+    // This browser notifies already, and "No, thanks" would end that unexpectedly.
+    words.textContent = browserState();
+    part.querySelector("[value=on]")?.replaceChildren("Notify me without a tab too");
+    part.querySelector("[value=off]")?.replaceChildren("Turn off notifications");
+  }
   const onPhone = state === "phone";
+  if (!onPhone && (state !== "on" || (await systemNotifies()))) return;
   const say = () => {
     words.textContent = (onPhone ? "" : "pkn cannot reach this computer’s notifications. ") + browserState();
     button.textContent = onPhone ? `Turn ${isAllowed() ? "off" : "on"} notifications` : "Use this browser";
