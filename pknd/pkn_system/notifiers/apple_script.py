@@ -14,6 +14,11 @@ end run"""
 
 
 class ScriptNotifier(Notifier):
+    caveat = (
+        "Without an open tab, a Mac notifies through Script Editor. "
+        'To allow that, type display notification "pkn" there, and press Run.'
+    )
+
     async def connect(self) -> None:
         if await asyncio.to_thread(_run, "launchctl", "managername") != "Aqua":
             raise OSError("pknd runs outside the desktop's session")

@@ -15,6 +15,9 @@ ANSWER_SECONDS = 5.0
 class Notifier(ABC):
     """Methods run on the event loop, end within a few times `ANSWER_SECONDS`, and raise OSError."""
 
+    caveat = ""
+    """What the user must do, on a system that drops notifications without an error."""
+
     @abstractmethod
     async def connect(self) -> None:
         """Make sure that the desktop takes notifications now. This precedes each `show`."""

@@ -109,6 +109,12 @@ class Notifications:
                 return False
         return True
 
+    async def system_problem(self) -> str:
+        """Say why a browser should stand in for the system; empty if none is needed."""
+        if await self.reaches_system() and self._notifier:
+            return self._notifier.caveat
+        return "pkn cannot reach the notifications of this computer."
+
     def _is_wanted(self) -> bool:
         # A browser listens only if the user has agreed there.
         answer = self._config.config.notifications
@@ -141,6 +147,8 @@ class Notifications:
 
     async def _show_here(self, notification: Notification) -> bool:
         if await self.reaches_system() and (notifier := self._notifier):
+            if notifier.caveat and await self._show_in_browser(notification):
+                return True
 
             async def open_view() -> None:
                 await notifier.open_address(await self._sign_in(notification.address))
@@ -158,6 +166,9 @@ class Notifications:
                 self._problem = ""
                 log.event("notification.shown")
                 return True
+        return await self._show_in_browser(notification)
+
+    async def _show_in_browser(self, notification: Notification) -> bool:
         return bool(self._browsers) and await self._browsers[-1](notification)
 
     def _log(self, error: OSError) -> None:

@@ -9,6 +9,7 @@ import aiohttp
 import pytest
 
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_system import system
 from pkn_system.notifiers.apple_script import ScriptNotifier
 from pknd.faces.notifications import service
 from tests.support.harness import WAIT_SECONDS
@@ -71,6 +72,26 @@ async def test_a_late_restarted_or_hanging_service_stops_nothing(tmp_path, deskt
             desktop.service.send_signal(signal.SIGCONT)
         assert await ben.daemon.faces.notifications.reaches_system()
         assert len(desktop.shown()) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.needs("posix")
+async def test_on_a_mac_an_open_tab_goes_first(tmp_path, monkeypatch):
+    for name, line in (("launchctl", "echo Aqua"), ("osascript", 'echo > "$0.ran"')):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{line}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    monkeypatch.setattr(system, "notifier", ScriptNotifier)
+    async with wiki(tmp_path, "Anna", "Ben") as (anna, ben):
+        item, ran = await page(anna, "# Plan"), tmp_path / "osascript.ran"
+        await ben.config.set("notifications", "true")
+        await anna.daemon.library.remarks.comment(item, CommentRequest("@Ben, without a tab"))
+        await until("the script", ran.exists)
+        ran.unlink()
+        async with listening_tab(ben) as in_browser:
+            await anna.daemon.library.remarks.comment(item, CommentRequest("@Ben, with one"))
+            await until("the browser", lambda: bool(in_browser))
+        assert not ran.exists()
 
 
 @pytest.mark.needs("posix")

@@ -37,6 +37,7 @@ async def taken(shown, seconds=SOON):
     return found
 
 
+@pytest.mark.slow
 async def test_a_mention_notifies_once_and_a_burst_is_one(tmp_path):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben), listening_tab(ben) as shown:
         library = anna.daemon.library

@@ -29,8 +29,8 @@ async def _switch(request: web.Request) -> web.StreamResponse:
 
 
 async def _system(request: web.Request) -> web.StreamResponse:
-    """Tell whether the system notifies. A script asks, so that no view waits for a service that hangs."""
-    return web.json_response(await request.app[FACE].services.notifications.reaches_system())
+    """Say why the system may not notify. A script asks, so that no view waits for a service that hangs."""
+    return web.json_response(await request.app[FACE].services.notifications.system_problem())
 
 
 async def _events(request: web.Request) -> web.StreamResponse:

@@ -3,7 +3,7 @@ import { onView } from "./workplace/view.js";
 
 const isAllowed = () =>
   window.Notification?.permission === "granted" && localStorage.getItem("notify") === "on";
-const systemNotifies = async () => (await fetch("/notifications/system")).json();
+const systemProblem = async () => (await fetch("/notifications/system")).json();
 let listening = new AbortController();
 
 /** @param {{title: string, body?: string, address: string}} notification */
@@ -71,7 +71,7 @@ async function answer(event) {
   const form = /** @type {HTMLFormElement} */ (event.target);
   const body = new FormData(form, event.submitter);
   const reply = await fetch(form.action, { method: "POST", body, redirect: "manual" });
-  const needsBrowser = body.get("notifications") === "on" && !(await systemNotifies());
+  const needsBrowser = body.get("notifications") === "on" && Boolean(await systemProblem());
   if (needsBrowser) await allow();
   // Settings say what is still missing.
   const isDone = reply.type === "opaqueredirect" && (!needsBrowser || isAllowed());
@@ -92,9 +92,10 @@ async function prepare(part) {
     part.querySelector("[value=off]")?.replaceChildren("Turn off notifications");
   }
   const onPhone = state === "phone";
-  if (!onPhone && (state !== "on" || (await systemNotifies()))) return;
+  const problem = state === "on" ? await systemProblem() : "";
+  if (!(onPhone || problem)) return;
   const say = () => {
-    words.textContent = (onPhone ? "" : "pkn cannot reach this computer’s notifications. ") + browserState();
+    words.textContent = `${problem} ${browserState()}`.trim();
     button.textContent = onPhone ? `Turn ${isAllowed() ? "off" : "on"} notifications` : "Use this browser";
     button.hidden = !window.Notification || (!onPhone && isAllowed());
   };
