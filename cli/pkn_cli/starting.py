@@ -252,6 +252,29 @@ def stop_daemon(app: App) -> Stopping | None:
     return stopping
 
 
+def stop_patiently(app: App) -> None:
+    """Stop a daemon that may still be starting. An upgrade of its home gets the time that it needs.
+
+    Raises:
+        Failure: it hangs.
+    """
+    progress, deadline = "", time.monotonic() + START_SECONDS  # noqa: TID251
+    while True:
+        try:
+            stop_daemon(app)
+            return
+        except Failure as failure:
+            if not isinstance(failure, Starting) and failure.code not in ("busy", "cut-off"):
+                raise
+        if (latest := _read_upgrade(app.home)) != progress:
+            progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
+        elif time.monotonic() > deadline:  # noqa: TID251
+            raise Failure(
+                "timed-out", "pkn is busy, and did not stop", "try again later, or restart your computer"
+            )
+        time.sleep(_PAUSE_SECONDS)
+
+
 def wait_for_end(pid: int) -> bool:
     """Wait until a process has ended. Return False if it still runs after `STOP_SECONDS`."""
     deadline = time.monotonic() + STOP_SECONDS  # noqa: TID251

@@ -12,12 +12,14 @@ from playwright.sync_api import expect
 from pkn_cli import starting
 from pkn_cli.context import App
 from pkn_cli.desktop.installing import stop
+from pkn_cli.failures import Failure
 from pkn_protocol.control.status import CLOSE_BROWSER, UPGRADE_FILE
 from tests.support.chromium import chromium
 from tests.support.harness import wait_for
 from tests.support.icon import Account, follow, pages
+from tests.support.notifications import desktop
 
-__all__ = ["chromium"]
+__all__ = ["chromium", "desktop"]
 
 pytestmark = pytest.mark.needs("posix")
 
@@ -44,7 +46,9 @@ def click(account, no_forks):
     def start(*words):
         command = [sys.executable, "-P", "-m", "pkn_cli.desktop", *map(str, words)]
         processes.append(
-            subprocess.Popen(command, env=account.environment, stderr=subprocess.PIPE, text=True)
+            subprocess.Popen(
+                command, env=account.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+            )
         )
         return processes[-1]
 
@@ -100,6 +104,46 @@ def test_without_a_browser_the_reason_is_printed(account, click):
     account.add_program("browser", "exit 1")
     process = click(account.user / "gone.pkninvite")
     assert "gone.pkninvite" in process.communicate(timeout=60)[1] and process.returncode == 1
+
+
+@pytest.mark.slow
+def test_the_daemon_keeps_no_pipe_of_the_click(account, click):
+    """A Mac's applet would wait for it, and take no further click."""
+    process = click()
+    assert "Welcome to pkn" in follow(account.next_address())[1]
+    assert process.communicate(timeout=60) == ("", "")
+
+
+@pytest.mark.slow
+@pytest.mark.needs("dunst")
+def test_without_a_browser_the_desktop_shows_the_reason(account, click, desktop):
+    account.add_program("browser", "exit 1")
+    account.environment["DBUS_SESSION_BUS_ADDRESS"] = desktop.environment["DBUS_SESSION_BUS_ADDRESS"]
+    (account.home / "config.toml").write_text('listen = "<b>"')
+    click()
+    wait_for("a notification", desktop.count)
+    [(_, text)] = desktop.shown()
+    assert "pkn did not start" in text and "config.toml" in text
+
+
+def test_an_update_gives_up_on_a_daemon_that_hangs(account, monkeypatch):
+    monkeypatch.setattr(starting, "START_SECONDS", 0)
+    hold = [sys.executable, "-c", _HOLD_HOME, account.home]
+    with subprocess.Popen(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout and holder.stdout.readline()
+        with pytest.raises(Failure, match="did not stop"):
+            stop(App(str(account.home)))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="systemd is on Linux alone")
+def test_an_update_that_cannot_reach_systemd_keeps_the_start_at_login(account, click):
+    unit = account.user / ".config" / "systemd" / "user" / "pknd.service"
+    unit.parent.mkdir(parents=True)
+    unit.touch()
+    account.add_program("systemctl", "echo no bus >&2; exit 1")
+    assert "no bus" in click("--install").communicate(timeout=60)[1]
+    assert unit.exists()
 
 
 @pytest.mark.slow

@@ -31,7 +31,13 @@ def main() -> None:
         else:
             open_pkn(app, given.file)
     except (Failure, OSError) as error:
-        sys.exit(in_sentences(error))
+        print(text := in_sentences(error), file=sys.stderr, flush=True)
+        if not given.act and not system.is_terminal(sys.stderr):
+            # Only now, since asyncio would slow down each click.
+            from pkn_cli.desktop.notice import notify
+
+            notify("pkn cannot open your browser", text)
+        sys.exit(1)
 
 
 if __name__ == "__main__":

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 import os
 import sys
-import time
 
 from pkn_cli.context import App
-from pkn_cli.failures import Failure, Starting
 from pkn_cli.service.manager import daemon_command, errors_file, installed
-from pkn_cli.starting import stop_daemon
+from pkn_cli.starting import stop_patiently
 from pkn_system import system
-
-_PAUSE_SECONDS = 0.1
 
 
 def install(app: App) -> None:
@@ -27,14 +23,7 @@ def install(app: App) -> None:
 
 def stop(app: App) -> None:
     """Stop the daemon, also one that is still starting."""
-    while True:
-        try:
-            stop_daemon(app)
-            return
-        except Failure as failure:
-            if not isinstance(failure, Starting) and failure.code not in ("busy", "cut-off"):
-                raise
-        time.sleep(_PAUSE_SECONDS)
+    stop_patiently(app)
 
 
 def remove(app: App) -> None:

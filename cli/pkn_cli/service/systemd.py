@@ -43,13 +43,15 @@ class Systemd:
         return Path(settings) / "systemd" / "user" / self._unit
 
     def install(self, command: Sequence[str], errors: Path) -> None:
+        is_new = not self.file.exists()
         self.file.parent.mkdir(parents=True, exist_ok=True)
         self.file.write_text(unit(command, errors), "utf-8")
         try:
             call("systemctl", "--user", "daemon-reload")
             call("systemctl", "--user", "enable", self._unit)
         except BaseException:
-            self.file.unlink()
+            if is_new:
+                self.file.unlink()
             raise
 
     def remove(self) -> None:

@@ -1,0 +1,26 @@
+"""What the icon says by a notification, when it has neither a browser nor a terminal."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from pkn_system import system
+
+_SHOWN_SECONDS = 15.0
+"""Windows and GNOME take a notification away when its sender ends."""
+
+
+def notify(title: str, text: str) -> None:
+    with suppress(OSError):  # There is no desktop, or nobody has clicked in time.
+        asyncio.run(_show(title, text))
+
+
+async def _show(title: str, text: str) -> None:
+    notifier, clicked = system.notifier(), asyncio.Event()
+    try:
+        await notifier.connect()
+        await notifier.show(title, text, clicked.set)
+        await asyncio.wait_for(clicked.wait(), _SHOWN_SECONDS)
+    finally:
+        await notifier.close()
