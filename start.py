@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -22,8 +23,8 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent
 IS_WINDOWS = os.name == "nt"  # noqa: TID251 - pkn is not installed yet
-PYTHONS = ">=3.11,<3.15"
-"""These have all wheels on every system. uv downloads one if the machine has none."""
+PYTHONS = "3.14" if IS_WINDOWS and platform.machine() == "ARM64" else ">=3.11,<3.15"
+"""These have all wheels. uv downloads one if the machine has none."""
 # Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
 WITH_PYTHON = ("--python", PYTHONS, *(["--managed-python"] if IS_WINDOWS else []))
 TESTED = "requirements/dev.txt"
@@ -70,9 +71,12 @@ class Installation:
         """Return what `pkn up` needs to listen as the running daemon does; None if none runs."""
         try:
             status = _output(self._python, "-P", "-m", "pkn_cli", "status", "--json")
-            given = json.loads(Path(json.loads(status)["home"], "last-start.json").read_text("utf-8"))
-        except (OSError, ValueError, subprocess.CalledProcessError):
+        except (OSError, subprocess.CalledProcessError):
             return None
+        try:
+            given = json.loads(Path(json.loads(status)["home"], "last-start.json").read_text("utf-8"))
+        except (OSError, ValueError):
+            return []
         listen = ["--listen", given["listen"]] if "listen" in given else []
         return [*listen, "--no-mdns"] if given.get("mdns") == "false" else listen
 
@@ -91,6 +95,12 @@ def main() -> None:
     if given.uninstall:
         _uninstall(pkn)
         return
+    # uv would refuse to replace the command, but only after the daemon was stopped.
+    if not pkn.folder.exists() and (other := pkn.commands / ("pkn.exe" if IS_WINDOWS else "pkn")).exists():
+        raise Failed(
+            f"{other} was not installed by uv, and nothing has changed.\n"
+            "First run `pkn down`, and `pipx uninstall pknd` or `pip uninstall pknd`. Your data stays."
+        )
     has_assistants = pkn.receipt.exists() and '["assistants"]' in pkn.receipt.read_text("utf-8")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         work = Path(name)
@@ -176,15 +186,17 @@ def _replace(
         if old_options is not None:
             pkn.run("pkn_cli", "up", *old_options)
         raise
-    is_up = pkn.run("pkn_cli", "up", "--web", *words)
+    up = ("up", "--web", *(old_options or ()), *words)
+    is_up = pkn.run("pkn_cli", *up)
     if is_update and not is_up and pkn.run("pkn_cli.desktop", "--stop"):
         print("The new pkn did not start. Trying the earlier one.", flush=True)
         _swap(pkn.folder, previous)
         if pkn.run("pkn_cli", "up", *(words if old_options is None else old_options)):
             shutil.rmtree(previous, ignore_errors=True)
             raise Failed("pkn was not updated, and your earlier pkn runs again. The lines above say why.")
-        # The new one may have upgraded the home, which then needs it.
+        # The new one may have upgraded the home, which then needs it, and may only have been slow.
         _swap(pkn.folder, previous)
+        is_up = pkn.run("pkn_cli", *up)
     shutil.rmtree(previous, ignore_errors=True)
     return is_up
 

@@ -29,9 +29,14 @@ PLATFORMS = (
     "aarch64-apple-darwin",
     "x86_64-apple-darwin",
     "x86_64-pc-windows-msvc",
+    "aarch64-pc-windows-msvc",
 )
-NOT_SERVED = {("x86_64-pc-windows-msvc", "3.15"), ("x86_64-apple-darwin", "3.15")}
-"""As README says: zeroconf has no wheel there."""
+NOT_SERVED = {
+    ("x86_64-pc-windows-msvc", "3.15"),
+    ("x86_64-apple-darwin", "3.15"),
+    *(("aarch64-pc-windows-msvc", one) for one in VERSIONS if one != "3.14"),
+}
+"""As docs/installing.md says."""
 _TOOLS = (
     "pytest",
     "pytest-asyncio",

@@ -104,6 +104,9 @@ def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path, desktop):
 
 
 def _installs(zoe):
+    zoe.types("mkdir -p ~/.local/bin; touch ~/.local/bin/pkn")
+    assert "pipx uninstall" in zoe.types(LINE, 1)
+    zoe.types("rm ~/.local/bin/pkn")
     assert "editor is missing" not in zoe.types(f"{LINE} --assistants")
     assert "Welcome to pkn" in zoe.sees()[1]
     assert subprocess.check_output(["desktop-file-validate", zoe.entry]) == b""
@@ -146,10 +149,12 @@ def _survives_failed_updates(zoe):
 
 
 def _updates(zoe):
+    zoe.pkn("down; pkn up --listen 127.0.0.2:0")
     with zoe.with_changed("pyproject.toml", "^version = .*", 'version = "99.0.0"'):
         zoe.types(LINE)
     assert "aero" in zoe.sees()[1]
-    assert json.loads(zoe.pkn("status --json"))["version"] == "99.0.0" and zoe.has("mcp")
+    status = json.loads(zoe.pkn("status --json"))
+    assert status["version"] == "99.0.0" and status["listen"][0].startswith("127.0.0.2:") and zoe.has("mcp")
     shutil.rmtree(zoe.download)
     zoe.download.mkdir()
     zoe.pkn("down; uv cache clean")
