@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -61,7 +62,6 @@ class Sites:
         addresses: FormerAddresses | None = None,
         *,
         as_pages: bool = False,
-        for_team: bool = False,
         wanted: Iterable[Path] = (),
         everything: bool = False,
     ) -> None:
@@ -71,7 +71,6 @@ class Sites:
             if export.format.is_wiki:
                 self.addresses.of_export(export.format.place)  # Given ones are remembered.
         self.as_pages = as_pages
-        self._for_team = for_team
         self.held: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
         self._unfolded = unfolded
@@ -92,11 +91,7 @@ class Sites:
     def holds_back(self, path: Path) -> bool:
         """Tell whether a file is scaffolding that stays out, unless a page links to it."""
         site = self._site_of(path)
-        if (
-            site is None
-            or self._everything
-            or not is_scaffolding(path, site.layout, as_pages=self.as_pages, for_team=self._for_team)
-        ):
+        if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
             return False
         return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
 
@@ -142,7 +137,8 @@ class Sites:
         for href in hrefs:
             name = unquote(re.split("[?#|]", href.strip("[]") if href.startswith("[[") else href)[0])
             suffix = suffix_of(name)
-            if "\0" in name or suffix in MARKDOWN or (is_plain and "/." not in f"/{name}"):
+            may_be_held = not is_plain or self.as_pages or "/." in f"/{name}"
+            if "\0" in name or suffix in MARKDOWN or not may_be_held:
                 continue
             # GitBook leaves the dots of a link as they were when it moves a page.
             below = re.sub(r"^(?:\.\./)+", "", name)
@@ -160,7 +156,9 @@ class Sites:
                     self.held.discard(file)
                     yield file
                     break
-                if not is_plain and file in site.files:
+                if is_plain and not (os.path.lexists(file) and self.holds_back(file)):
+                    continue
+                if file in site.files:
                     # A follower may have passed over it before any page linked to it.
                     is_held = self.holds_back(file) and file.is_relative_to(site.root)
                     self._linked.add(file)

@@ -462,7 +462,6 @@ def begin_survey(
             unfolded,
             FormerAddresses(db, request.former_addresses, request.audience),
             as_pages=request.pages,
-            for_team=request.audience in people.circles,
             wanted=map(Path, request.also),
             everything=request.everything,
         ),

@@ -63,7 +63,8 @@ def test_a_page_keeps_the_title_that_people_knew(tmp_path, site, title):
 
 
 def test_build_files_stay_out_of_a_wiki_of_any_generator(tmp_path):
-    names = ["package.json", "vite.config.mts", "prices.json", "requirements.txt"]
+    (tmp_path / "package.json").touch()
+    names = ["package.json", "vite.config.mts", "prices.json", "requirements.txt", "brand/favicon.ico"]
     assert [one for one in names if Sites([tmp_path], as_pages=True).holds_back(tmp_path / one)] == names[:2]
     assert not Sites([tmp_path]).holds_back(tmp_path / "package.json")
 

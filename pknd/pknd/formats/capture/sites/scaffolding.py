@@ -9,7 +9,7 @@ from pathlib import Path
 from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, Layout
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS
 from pknd.formats.capture.sites.site import MARKDOWN
-from pknd.formats.capture.sites.sources import first_of, text_at
+from pknd.formats.capture.sites.sources import first_of, names_in, text_at
 
 _BUILD_FILE = re.compile(
     r"package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|bun\.lockb?|[tj]sconfig\.json"
@@ -23,7 +23,16 @@ _TOOL = re.compile(
     r"|(?:Make|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
 )
 """Names of tools at the top of a repository. Elsewhere they may be a guide's examples."""
-_REPOSITORY = (".git", ".github", ".gitignore", "package.json", "Gemfile", "pyproject.toml")
+_REPOSITORY = (
+    ".git",
+    ".github",
+    ".gitignore",
+    "package.json",
+    "Gemfile",
+    "pyproject.toml",
+    "_config.yml",
+    "CNAME",
+)
 _SCRIPTS = (".js", ".mjs", ".cjs", ".ts", ".sh", ".py")
 _NAMES = frozenset({*FOLDER_ORDERS, "Makefile", "make.bat", "Dockerfile", "_navbar.md"})
 _BUILT = (Generator.MKDOCS, Generator.DOCUSAURUS, Generator.SPHINX)
@@ -37,19 +46,20 @@ _SETTINGS = (".yml", ".yaml", ".json", ".toml", ".cfg", ".ini")
 _THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "overrides", "static", "src", "theme"})
 
 
-def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool, for_team: bool = False) -> bool:
+def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
     """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
     An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
     pages. Otherwise only a known site's build files, and a wiki's sidebar, header and footer count.
-    A team gets no build files or tools in either case.
     """
     name, suffix = path.name, path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:
         return True
-    if (as_pages or for_team or layout.generator is not Generator.NONE) and _BUILD_FILE.fullmatch(name):
+    if _BUILD_FILE.fullmatch(name) and (
+        layout.generator is not Generator.NONE or (as_pages and _is_repository(path.parent, layout))
+    ):
         return True
-    if (as_pages or for_team) and _is_tool(path):
+    if as_pages and _is_tool(path, layout):
         return True
     if not as_pages or layout.generator is Generator.NONE:
         return as_pages and name in FOLDER_ORDERS
@@ -69,12 +79,20 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool, for_team: bool
     return suffix in _CODE or is_theme or (suffix in _SETTINGS and (is_outside or path.parent == layout.docs))
 
 
-def _is_tool(path: Path) -> bool:
+def _is_repository(folder: Path, layout: Layout) -> bool:
+    """Tell whether a folder is the top of the imported repository. A project below it may be an example."""
+    # A zip or a drop wraps it in one more folder.
+    is_top = folder == layout.top or (folder.parent == layout.top and len(names_in(layout.top)) == 1)
+    return is_top and first_of(folder, _REPOSITORY) is not None
+
+
+def _is_tool(path: Path, layout: Layout) -> bool:
     """Tell whether a repository runs a file: by its name, or by a `package.json` beside or just above it."""
-    if _TOOL.fullmatch(path.name) and first_of(path.parent, _REPOSITORY):
+    if _TOOL.fullmatch(path.name) and _is_repository(path.parent, layout):
         return True
     return path.suffix in _SCRIPTS and any(
-        path.relative_to(top).as_posix() in _run_by(top) for top in path.parents[:2]
+        _is_repository(top, layout) and path.relative_to(top).as_posix() in _run_by(top)
+        for top in path.parents[:2]
     )
 
 
