@@ -404,7 +404,8 @@ CREATE TABLE item_state (
     trashed INTEGER,
     state BLOB,
     ended TEXT,
-    batch BLOB
+    batch BLOB,
+    batch_record INTEGER
 );
 CREATE INDEX state_attached ON item_state(owner, circle) WHERE attached;
 CREATE INDEX state_batch ON item_state(circle, batch) WHERE batch NOT NULL;

@@ -118,7 +118,7 @@ class Draft:
     cleaned: int | None = None
     """The new level, if the version erases words. Any other version repeats the level of its bases."""
     ended: str | None = None
-    batch: bytes | None = None  # shared by the versions of one import
+    batch: bytes | None = None  # shared by the first versions of one import
 
     @property
     def extra(self) -> dict[str, Value]:

@@ -21,8 +21,8 @@ from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get
-from pknd.storage.store.records.places import last_change
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get, get_row
+from pknd.storage.store.records.places import IS_IMPORTED
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import outside_of
 
@@ -30,6 +30,8 @@ ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed",
 IMPORTED = "imported"
 _MOST_RECORDS = 20
 """Maximum number of an item's latest records that are read to find its editors."""
+_FEW = 200
+"""So many items are sorted sooner than they are found among all records by time."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
@@ -74,54 +76,50 @@ def changes_in(
     else:
         inside, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
     # Nobody's key is empty, so without `since` the user's own changes count too.
-    values += [-1, b""] if since is None else [since, view.me]
+    news = [-1, b""] if since is None else [since, view.me]
     shown, limits = filter_clauses(Filter(now=now))
+    # An edit stays news, even if its folder has been in the trash since.
+    apart = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
     # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
-    is_by_time = since is None and not isinstance(collection, bytes)
+    many = f"SELECT 1 FROM item_state WHERE {inside} AND {apart} LIMIT 1 OFFSET {_FEW}"
+    is_by_time = since is None and not isinstance(collection, bytes) and db.execute(many, values).fetchone()
     tables = (
         "record INDEXED BY record_listed CROSS JOIN item_state"
         if is_by_time
         else "item_state CROSS JOIN record"
     )
-    columns = "record.item, time, record.rowid AS row, circle, batch, folder"
-    written = (
-        f"ON record.rowid = item_state.record WHERE live AND NOT attached AND {inside} AND received > ?"
-        f" AND (author <> ? OR state NOT NULL) AND {shown}"
-    )
+    columns = "record.item, time, record.rowid AS row"
+    is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
     rows = db.execute(
-        "SELECT item, count(DISTINCT item), min(folder), max(folder) FROM ("
-        f"SELECT * FROM (SELECT {columns} FROM {tables} {written} AND batch IS NULL"
-        " ORDER BY time DESC, row DESC LIMIT ?)"
-        f" UNION ALL SELECT {columns} FROM item_state CROSS JOIN record {written} AND batch NOT NULL"
-        f" UNION ALL SELECT {columns} FROM record"
-        f" CROSS JOIN item_state USING (item) WHERE kind = '{PLACE}' AND understood AND NOT attached"
-        f" AND {inside} AND received > ? AND author <> ? AND {_NOT_BLOCKED})"
-        " GROUP BY coalesce(batch, item), circle ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
-        (*values, *limits, skip + limit + 1, *values, *limits, *values, limit + 1, skip),
+        "SELECT item, max(row), pages, first, last FROM ("
+        f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM {tables}"
+        f" ON record.rowid = item_state.record WHERE {apart} AND {inside} AND received > ?"
+        f" AND (author <> ? OR state NOT NULL) AND {shown} ORDER BY time DESC, row DESC LIMIT ?)"
+        f" UNION ALL SELECT {columns}, 1, NULL, NULL FROM record CROSS JOIN item_state USING (item)"
+        f" WHERE kind = '{PLACE}' AND understood AND NOT attached AND batch IS NULL"
+        f" AND {inside} AND {is_news}"
+        f" UNION ALL SELECT {columns}, pages, first, last FROM (SELECT max(batch_record) AS latest,"
+        " count(*) AS pages, min(folder) AS first, max(folder) AS last FROM item_state"
+        f" WHERE batch NOT NULL AND NOT attached AND {inside} GROUP BY circle, batch)"
+        f" CROSS JOIN record ON record.rowid = latest WHERE {is_news} AND (kind = '{PLACE}' OR {shown}))"
+        " GROUP BY item, pages ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
+        (*values, *news, *limits, skip + limit + 1, *values, *news, *values, *news, *limits, limit + 1, skip),
     ).fetchall()
     found = (
         _change(db, view, state_of(db, item), since)
         if count == 1
-        else _batch(
-            db, view, state_of(db, item), since, count, posixpath.commonpath([first or TOP, last or TOP])
-        )
-        for item, count, first, last in rows[:limit]
+        else _batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
+        for item, row, count, first, last in rows[:limit]
     )
     return Changes(sorted(filter(None, found), key=lambda one: -one.time), len(rows) > limit)
 
 
-def _batch(
-    db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None, count: int, folder: str
-) -> Change | None:
-    """Describe a batch by one of its items."""
-    lead = get(db, state.lead or state.item)
-    if lead is None or (record := last_change(db, state, lead.record)) is None:
+def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str) -> Change | None:
+    """Describe a batch by the last of its records to arrive."""
+    if (held := get_row(db, row)) is None:
         return None
-    if since is not None and (
-        record.author == view.me or record not in _records(db, state.item, "received > ?", since)
-    ):
-        return None
-    act = TRASHED if state.is_trashed else RESTORED if record.id == state.trash.id else IMPORTED
+    record, state = held.record, state_of(db, held.record.item_id)
+    act = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
     return Change(
         cid_text(state.item),
         batch_folder(db, state).label if state.is_trashed else "",

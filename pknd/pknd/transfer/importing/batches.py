@@ -90,7 +90,7 @@ class BatchWriter:
         self.done = Written()
         for_teams = sum(name_in(one.audience) is not None for one in plans.values())
         self.mark = env.random_bytes(MARK_BYTES) if for_teams > _MOST_APART else None
-        """The field `batch`, which is the same in all records of this import."""
+        """The field `batch`, which is the same in all new items that teams get from this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files. A full volume ends it; what is stored by then stays."""
@@ -197,7 +197,9 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
-            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number), batch=self.mark))
+            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number)))
+            if self.mark and draft.item is None and name_in(draft.audience):
+                draft = replace(draft, batch=self.mark)
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             is_converted = survey.unfolded.conversions.is_page(survey.path(number))

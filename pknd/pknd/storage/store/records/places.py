@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.batches import batch_of
+from pkn_protocol.records.batches import BATCH_BYTES, batch_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
@@ -30,9 +30,12 @@ _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
-    " picture, attached, trashed, ended, batch, state)"
+    " picture, attached, trashed, ended, batch, batch_record, state)"
 )
-_WIDTH = 16
+_WIDTH = 17
+_IMPORTS, _TRASHES, _RESTORES = b"i", b"t", b"r"
+IS_IMPORTED = f"substr(batch, {BATCH_BYTES + 1}, 1) IS x'{_IMPORTS.hex()}'"
+"""The condition on `item_state` for an item that is unchanged since its import."""
 
 
 @value_class
@@ -92,7 +95,7 @@ def position_of(rank: str | None, name: str) -> str:
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
     rows = [
-        (*_row(row, first_state(record, named=False), item), _batch(record), None)
+        (*_row(row, first_state(record, named=False), item), *_batch(_IMPORTS, row, record), None)
         for row, record, item in items
     ]
     insert_rows(db, _INSERT, _WIDTH, rows)
@@ -104,28 +107,33 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> No
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
-        batch = _batch(last_change(db, state, lead.record))
-        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), batch, packed(state))])
+        batch = _last_batch(db, state, lead)
+        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), *batch, packed(state))])
         _attach_pictures(db, _pictures_about(lead.record, item))
 
 
-def last_change(db: sqlite3.Connection, state: ItemState, lead: Record) -> Record | None:
-    """Find the record that last wrote, moved, trashed or restored an item. Concurrent edits have none."""
-    changes: list[tuple[int, bytes]] = [(lead.time, lead.id)]
-    if not state.trash.heads:
-        changes.append((state.trash.time, state.trash.id))
-    if isinstance(lead.body, Item) and (lead.body.path or TOP) != (state.path or TOP):
-        changes.append((state.position.time, state.position.id))
-    last = state.trash.id if state.is_trashed else max(changes)[1]
-    if last == lead.id:
-        return lead if len(state.heads) == 1 else None
-    held = None if state.ended else get(db, Cid(last))
-    return None if held is None else held.record
+def _last_batch(db: sqlite3.Connection, state: ItemState, lead: Held) -> tuple[bytes | None, int | None]:
+    """Find the batch that imported, trashed or restored an item, unless it was edited or moved later."""
+    version, trash = lead.record, state.trash
+    if state.ended:
+        return None, None
+    if state.is_trashed or (not trash.heads and trash.time > max(version.time, state.position.time)):
+        held, act = get(db, Cid(trash.id)), _TRASHES if state.is_trashed else _RESTORES
+        return _batch(act, held.rowid, held.record) if held else (None, None)
+    if state.heads != (state.item,):
+        return None, None
+    batch, row = _batch(_IMPORTS, lead.rowid, version)
+    if batch and isinstance(version.body, Item) and (version.body.path or TOP) != (state.path or TOP):
+        # The import itself may have moved it, as a site's menu says.
+        move = get(db, Cid(state.position.id))
+        if move is None or _batch(_IMPORTS, move.rowid, move.record)[0] != batch:
+            return None, None
+    return batch, row
 
 
-def _batch(record: Record | None) -> bytes | None:
-    # With the author, so that no change can hide in a colleague's batch.
-    return batch + record.author if record and (batch := batch_of(record)) else None
+def _batch(act: bytes, row: int, record: Record) -> tuple[bytes | None, int | None]:
+    # So no change can hide in a colleague's batch, or in one of another kind.
+    return (batch + act + record.author, row) if (batch := batch_of(record)) else (None, None)
 
 
 def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
