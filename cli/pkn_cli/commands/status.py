@@ -14,6 +14,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
@@ -75,6 +76,7 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("backup", _backup(about.backup)),
         ]
     )
+    note_waiting_joins(app)
     note_undelivered(app, about.undelivered)
     for heard in about.last_heard:
         app.note(f"nobody else in {heard.circle} is online; last heard: {heard.name}, {ago(heard.time)}")

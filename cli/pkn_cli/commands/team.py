@@ -14,6 +14,7 @@ from pkn_cli.mailboxes import confirm_removal, place_of, print_mailbox, use_mail
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.sections import listed_name, section_lines
@@ -99,6 +100,7 @@ def list_circles(app: App) -> None:
         )
     else:
         app.note(f"no teams yet; to make one: {typed('team new NAME PERSON...')}")
+    note_waiting_joins(app, teams_only=True)
     for one in found:
         _offers(app, one)
         if not (one.joined or one.continuations):

@@ -59,11 +59,14 @@ def test_a_guest_joins_and_a_page_arrives_while_one_computer_is_on(people, drive
     joined = bruno.run("join", invited.stdout, "--mailbox", str(drive))
     assert (joined.returncode, joined.stdout) == (0, "You get in when an admin's computer is next on.\n")
     assert "in the mailbox" in bruno.run("join").stdout
+    assert "waits in the mailbox" in bruno.run("status").stderr
+    assert "waits in the mailbox" in bruno.run("team", "list").stderr
     hand_over(bruno, anna)
     assert "put into the mailbox" in anna.run("publish", "-", "--to", "aero", text="# Wings").stderr
     assert "1 page for aero: put into the mailbox" in anna.run("status").stderr
     hand_over(anna, bruno)
     assert bruno.titles("wings") == ["Wings"] and "last heard: Anna" in bruno.run("status").stderr
+    assert "waits" not in bruno.run("team", "list").stderr
     hand_over(bruno, anna)
     assert anna.pkn("status")["undelivered"] == [] and anna.control.mailbox("aero").last_receipt
 

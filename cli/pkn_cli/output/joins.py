@@ -1,0 +1,27 @@
+"""Accepted invitations that have not led anywhere yet."""
+
+from __future__ import annotations
+
+from pkn_cli.context import App, typed
+from pkn_cli.failures import Failure
+from pkn_cli.output.amounts import moment
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import JOINS, JoinState
+
+
+def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
+    try:
+        joins = app.client.call(JOINS).joins
+    except Failure as failure:
+        # A daemon from before invitations has none.
+        if failure.code == ErrorCode.NO_SUCH_ROUTE:
+            return
+        raise
+    for join in joins:
+        is_team = join.kind == "circle"
+        if join.state is JoinState.TRYING and (is_team or not teams_only):
+            awaited = "in the mailbox for an admin" if join.knocking else "for a connection"
+            app.note(
+                f"your request to join a {'team' if is_team else 'friend'} waits {awaited} "
+                f"until {moment(join.expires)}; {typed('join')} shows it"
+            )
