@@ -6,12 +6,15 @@ import codecs
 import re
 
 from pkn_protocol.control.invitations import Invitation
+from pkn_protocol.control.mailboxes import GUEST_WAITS
 from pkn_protocol.values import value_class
 
 SUFFIX = ".pkninvite"
 MOST_FILE_BYTES = 64 * 1024
 """The part of a file that is read: a long mail."""
 TEAM, INVITER = "Team", "Invited by"
+_NAME_BYTES = 64
+"""Windows passes on about 2,000 characters of a `mailto:` address, and the invitation comes last."""
 
 _STEPS = """\
 1. Install pkn, if you do not have it yet.
@@ -23,9 +26,7 @@ Otherwise open pkn, choose "Join a team", and paste this whole message.
 If you use pkn already, you find that under Teams.
 
 3. Press Join."""
-_WITH_MAILBOX = """\
-pkn asks for the team's shared folder. I will tell you where it is.
-You get in when an admin's computer is next on."""
+_WITH_MAILBOX = f"pkn asks for the team's shared folder. I will tell you where it is.\n{GUEST_WAITS}"
 
 
 @value_class
@@ -37,7 +38,9 @@ class Message:
 
 def write_message(invitation: Invitation, *, inviter: str, until: str) -> Message:
     """Word an invitation of a person or into a team. It is short enough for a `mailto:` address."""
-    if team := invitation.circle:
+    inviter = inviter.encode()[:_NAME_BYTES].decode(errors="ignore")
+    # One of two teams with the same name is called OWNER/NAME, with the inviter's private name for the owner.
+    if team := (invitation.circle or "").rpartition("/")[2]:
         role = "read and comment on" if invitation.reader else "read and write"
         purpose = f"Please join our team in pkn, to {role} its pages."
         warning = "Anybody who has it can join, so do not pass it on."
@@ -60,8 +63,8 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Messag
 
 def read_claim(text: str, label: str) -> str:
     """Read a field of a message, or nothing. It is for display only, since anybody can write it."""
-    found = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,64}})\r?$", text, re.MULTILINE)
-    return found[1].strip() if found else ""
+    found = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,{_NAME_BYTES}}})\r?$", text, re.MULTILINE)
+    return found[1].strip() if found and found[1].isprintable() else ""
 
 
 def decode_file(data: bytes) -> str:

@@ -65,7 +65,7 @@ def start_team(anna: Page, *colleagues: Page) -> None:
     follow(anna, "People")
     anna.get_by_role("button", name="Invite to aero").click()
     press(anna, "Make a link")
-    link = anna.locator("main code").first.inner_text()
+    link = anna.locator("#message").inner_text()
     for page in colleagues:
         page.get_by_label("Were you invited?").fill(link)
         press(page, "Join")

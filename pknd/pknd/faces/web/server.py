@@ -156,7 +156,7 @@ async def _enter(request: web.Request) -> web.StreamResponse:
     if face.gate.knows(held := request.cookies.get(cookie_name(face.port), "")):
         # The forms of the browser's open tabs are bound to it.
         cookie = held
-    target = own_address(request.query.get("to", target)) or "/"
+    target = own_address(target) or "/"
     response = go_to(target)
     if request.headers.get("Sec-Fetch-Site") in ("same-site", "cross-site"):
         # A redirect would still count as the other site's request, such as the icon's waiting page.
