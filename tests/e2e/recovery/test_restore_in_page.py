@@ -37,12 +37,16 @@ async def test_only_a_whole_backup_with_its_words_and_a_yes_replaces_a_home(tmp_
         async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
             browser = Browser(session, entrance.partition("/enter/")[0])
             await browser.get(entrance.removeprefix(browser.address))
+            assert "was interrupted" in (await browser.get("/restore/state?begun"))[1]
             assert "not a backup" in (await browser.send("/restore/file", file=io.BytesIO(b"soup")))[1]
             assert "too old" in (await browser.send("/restore/file", token="x", file=io.BytesIO(data)))[1]
             await browser.send("/restore/file", file=io.BytesIO(data[:-9]))
-            assert "cannot be used" in await restore(browser, secret=words, sure="yes")
+            damaged = await restore(browser, secret=words, sure="yes")
+            assert "cannot be used" in damaged and words not in damaged
             assert "another identity" in (await browser.send("/restore/file", file=io.BytesIO(data)))[1]
             assert "another person" in await restore(browser, secret=bens_words, sure="yes")
+            for typed, answer in (("a passphrase", "Only your 24"), (bens_words, "than the backup")):
+                assert answer in await restore(browser, secret=typed, sure="yes", new_key="on")
             assert "Tick the box" in await restore(browser, secret=words)
             assert ben.titles("soup") == ["Leek soup"]
 
@@ -50,3 +54,4 @@ async def test_only_a_whole_backup_with_its_words_and_a_yes_replaces_a_home(tmp_
         assert ben.titles("soup") == ["Nettle soup"] and ben.pkn("identity")["name"] == "Ada"
         assert len(list(ben.home.glob("before-restore-*/pkn.db"))) == 1
         assert not list(ben.home.glob("*/backup")), "the upload is deleted"
+        assert words not in ben.log_path.read_text("utf-8")

@@ -16,6 +16,8 @@ from pknd.storage.store.engine.replacement import REPAIRED_NAME
 
 UNPACKED_NAME = "restoring"
 """Not whole yet."""
+SCRATCH_PREFIX = "restoring-"
+"""Of the folders in which a running daemon prepares a restore. They may hold keys."""
 _WHOLE = "restored-"
 """With the time that the folder of the earlier content gets in its name."""
 _PLACING_NAME = "restored"
@@ -60,6 +62,9 @@ def finish_placing(home: Path) -> None:
     """Carry out what a restore had begun, or delete what it had not unpacked whole."""
     if (home / UNPACKED_NAME).exists():
         shutil.rmtree(home / UNPACKED_NAME)
+    for scratch in home.glob(f"{SCRATCH_PREFIX}*"):
+        # A file that another program holds open must not prevent the start. The next one tries again.
+        shutil.rmtree(scratch, ignore_errors=True)
     placing = home / _PLACING_NAME
     for whole in home.glob(f"{_WHOLE}*"):
         _set_aside(home, home / f"{_ASIDE}{whole.name.removeprefix(_WHOLE)}")

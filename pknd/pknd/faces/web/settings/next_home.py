@@ -12,7 +12,7 @@ import shutil
 import sqlite3
 import tempfile
 from collections.abc import AsyncIterator, Callable
-from dataclasses import field
+from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
 
@@ -26,18 +26,18 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.storage.backup.envelope import Header, read_header
-from pknd.storage.backup.placement import mark_as_next
+from pknd.storage.backup.placement import SCRATCH_PREFIX, has_next, mark_as_next
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import recover_keys
-from pknd.storage.keys.words import seed_of_words
-from pknd.storage.store.engine.backups import snapshot_prefix
+from pknd.storage.keys.secrets import joining_seed, keep_joining_seed, recover_keys
+from pknd.storage.keys.words import RECOVERY_WORDS, seed_of_words
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORED, WEB_SECRET
 from pknd.storage.store.store import Store
 
 _UPLOAD_NAME = "backup"
 _CLOSE_SECONDS = 1.0
+_NEEDS_SPACE = "a restore needs free space of twice the backup's size"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,13 +60,17 @@ class NextHome:
         self._tasks = Tasks(failed=None)
         self._upload: Path | None = None
         self._is_closed = False
+        self._joining_seeds: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
         self.progress: tuple[int, int, str] | None = None
         """Done, total and stage, while the work runs."""
         self.failure: tuple[Wanted, DomainError] | None = None
 
-    async def receive(self, chunks: AsyncIterator[bytes]) -> None:
+    async def receive(self, chunks: AsyncIterator[bytes], size: int) -> None:
         """Keep an uploaded backup. Raises DomainError."""
+        # A full disk would also stop the running home from saving.
+        if (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free < 2 * size:
+            raise DomainError("system", "this computer's disk is too full", _NEEDS_SPACE)
         folder = await asyncio.to_thread(self._make_scratch)
         try:
             with await asyncio.to_thread(lambda: (folder / _UPLOAD_NAME).open("w+b")) as file:
@@ -111,16 +115,21 @@ class NextHome:
         await _delete(folder)
 
     def _make_scratch(self) -> Path:
-        """By its name the store deletes this folder if the daemon is killed."""
-        return Path(tempfile.mkdtemp(None, snapshot_prefix(), self._env.home))
+        return Path(tempfile.mkdtemp(None, SCRATCH_PREFIX, self._env.home))
 
     async def _replace(self, wanted: Wanted) -> None:
         try:
             secret, port = await self._env.store.read(lambda db: (WEB_SECRET.get(db), WEB_PORT.get(db)))
             await asyncio.to_thread(self._make, wanted, secret or b"", port or 0)
         except Exception as error:
-            self.progress, self.failure = None, (wanted, _explained(error))
-            return
+            trouble = _explained(error)
+            # Once it is marked, the next start would put it in place in any case.
+            if not await asyncio.to_thread(has_next, self._env.home):
+                if wanted.way != "computer" and trouble.code != "wrong-words":
+                    # The tab may be closed by now, and a later visitor must not find the right words.
+                    wanted = replace(wanted, secret="")
+                self.progress, self.failure = None, (wanted, trouble)
+                return
         await self._drop_upload()
         self._stop_daemon()
 
@@ -157,9 +166,9 @@ class NextHome:
     def _unpack(self, home: Home, wanted: Wanted) -> dict[str, object]:
         from pknd.storage.backup.restore import unpack_backup
 
-        if self._upload is None:
+        if self._upload is None or self.backup is None:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose the backup again")
-        env, seed = self._env, seed_of_words(wanted.secret) if wanted.new_key else None
+        env, seed = self._env, _owner_seed(wanted.secret, self.backup) if wanted.new_key else None
         done = unpack_backup(
             Home(env.home),
             self._upload / _UPLOAD_NAME,
@@ -187,7 +196,12 @@ class NextHome:
         if invitation.is_by(env.keys.author):
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already", "paste it on the new one")
         self._note_progress(0, 0, "connecting")
-        await DeviceJoin(home, invitation, env.now(), env.monotonic, env.random_bytes).run()
+        # After a lost answer, the other computer admits only the same guest again.
+        keep_joining_seed(home.keys, self._joining_seeds.pop(invitation.secret, None))
+        try:
+            await DeviceJoin(home, invitation, env.now(), env.monotonic, env.random_bytes).run()
+        finally:
+            self._joining_seeds = {invitation.secret: joining_seed(home.keys)}
 
     def _note_progress(self, done: int, total: int, stage: str) -> None:
         if self._is_closed:
@@ -196,6 +210,17 @@ class NextHome:
 
 
 NEXT_HOME = web.AppKey("next_home", NextHome)
+
+
+def _owner_seed(secret: str, backup: Header) -> bytes:
+    """Read the words that a new key needs, before the long unpacking."""
+    if len(secret.split()) <= RECOVERY_WORDS // 2:
+        hint = "type them, or clear the box about another computer"
+        raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
+    seed = seed_of_words(secret)
+    if Ed25519Key.from_seed(seed).public != backup.author:
+        raise DomainError("wrong-words", "these recovery words belong to another person than the backup")
+    return seed
 
 
 async def _try_out(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
@@ -217,7 +242,7 @@ def _explained(error: Exception) -> DomainError:
     if isinstance(error, DomainError):
         return error
     if isinstance(error, OSError):
-        hint = "a restore needs free space of twice the backup's size"
-        return DomainError("system", f"pkn could not write to this computer: {error.strerror or error}", hint)
+        message = f"pkn could not write to this computer: {error.strerror or error}"
+        return DomainError("system", message, _NEEDS_SPACE)
     log.traceback_of(error)
     return DomainError("internal", f"unexpected error: {type(error).__name__}: {error}")

@@ -35,7 +35,7 @@ async def _is_used(face: Face) -> bool:
 
 
 async def _choose(request: web.Request) -> web.StreamResponse:
-    return request.app[FACE].render(request, "welcome/returning.html")
+    return request.app[FACE].render(request, "welcome/returning.html", is_cut_off=False)
 
 
 async def _ask(request: web.Request) -> web.StreamResponse:
@@ -65,7 +65,7 @@ async def _form(
 
 async def _receive(request: web.Request) -> web.StreamResponse:
     try:
-        await request.app[NEXT_HOME].receive(await sent_file(request))
+        await request.app[NEXT_HOME].receive(await sent_file(request), request.content_length or 0)
     except DomainError as error:
         return await _form(request, "backup", trouble=error)
     return go_to("/restore/backup")
@@ -95,11 +95,11 @@ async def _show_state(request: web.Request) -> web.StreamResponse:
     if work.progress:
         return face.render(request, "welcome/progress.html", status=202, progress=work.progress)
     if work.failure:
-        # Shown once, because the form has the words again.
+        # Shown once, because the form has mistyped words again.
         (tried, error), work.failure = work.failure, None
         return await _form(request, tried.way, tried, error)
     if (report := await work.report()) is None:
-        return go_to("/restore")
+        return face.render(request, "welcome/returning.html", is_cut_off="begun" in request.query)
     home = (await face.services.status.status()).home
     return face.render(request, "welcome/back.html", report=report, home=home, login_risk=system.login_risk)
 

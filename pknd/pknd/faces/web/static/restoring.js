@@ -28,7 +28,7 @@ document.addEventListener("change", ({ target }) => {
 });
 
 async function follow(heard = Date.now()) {
-  const text = await fetch("/restore/state")
+  const text = await fetch("/restore/state?begun")
     .then((answer) => (answer.status < 500 ? answer.text() : ""))
     .catch(() => "");
   if (text) show(text);
