@@ -101,7 +101,7 @@ class SharingReview:
         for one in (await services.invitations.invitations()).invitations:
             if one.state is InvitationState.OPEN:
                 guest = (
-                    "a new machine of yours"
+                    "a new computer of yours"
                     if one.kind == "device"
                     else one.circle or one.petname or "a person"
                 )

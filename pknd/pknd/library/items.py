@@ -386,7 +386,7 @@ class Items:
             lambda db: [one for one in held_versions(db, ids) if not is_concealed(db, one)]
         )
         if not held or len(held) < len(versions):
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, "this version is no longer on this machine")
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "this version is no longer on this computer")
         return await self._described(held[0], await fetch_versions(store, self.contents, held, timeout_s))
 
     async def _described(

@@ -256,7 +256,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
     if first is None:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            "its first version is not on this machine; its author may have dropped it",
+            "its first version is not on this computer; its author may have dropped it",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.id)}),
         )
     return _unconcealed(db, first)

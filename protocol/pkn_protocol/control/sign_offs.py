@@ -50,7 +50,7 @@ class SignedText:
     def words(self) -> str:
         if len(self.numbers) > 1:
             return f"versions {' and '.join(map(str, self.numbers))}"
-        return f"version {self.numbers[0]}" if self.numbers else "a version that is not on this machine"
+        return f"version {self.numbers[0]}" if self.numbers else "a version that is not on this computer"
 
 
 @dataclass(frozen=True, slots=True)

@@ -75,7 +75,7 @@ async def test_bad_invitations_say_why_and_change_nothing(tmp_path: Path) -> Non
             await refused(good.invitation, "expired")
             machine.offset = 0
         async with bruno.running() as b:
-            with pytest.raises(DomainError, match="for a further machine"):
+            with pytest.raises(DomainError, match="for a further computer"):
                 await b.network.joins.join(JoinRequest(good.invitation))
             with pytest.raises(DomainError, match="belong to another person"):
                 await a.network.device_invitations.invite_device(

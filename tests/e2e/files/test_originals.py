@@ -123,7 +123,7 @@ def test_a_file_that_was_let_go_of_is_taken_in_again(film: Path, tmp_path: Path)
         ann.pkn("import", str(film), "--to", "public", "--yes")
         [item] = ann.pkn("list")["items"]
         film.rename(tmp_path / "elsewhere.bin")
-        with pytest.raises(CommandFailed, match="no connected peer"):
+        with pytest.raises(CommandFailed, match="no connected computer"):
             ann.pkn("get", item["id"], "-o", str(tmp_path / "again.bin"), "--timeout", "2")
         (tmp_path / "elsewhere.bin").rename(film)
         ann.pkn("import", str(film), "--yes")

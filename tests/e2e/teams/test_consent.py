@@ -85,7 +85,7 @@ async def test_a_link_on_a_new_machine_moves_no_other_machine_unasked(tmp_path: 
         await circles(bruno).continue_("aero", CircleRequest(yes=True))
         await office.stop(anna, chiara, dario)
         await office.start(laptop)
-        with pytest.raises(DomainError, match=r"Bruno.* continues aero.*your other machines follow"):
+        with pytest.raises(DomainError, match=r"Bruno.* continues aero.*your other computers follow"):
             await join(laptop, await invite(bruno))
         await office.start(dario)
         await meet(laptop, dario)

@@ -47,7 +47,7 @@ async def test_an_admin_who_was_away_keeps_the_earlier_work_unless_strict(
                 assert "may lack work of Chiara" in page and chiara in office.members(anna)
                 _, page = await browser.send("/circles/remove", **form, sure="yes")
         assert "No member is connected" in page
-        assert ("is hidden until an admin" if strict else "also if it reaches this machine later") in page
+        assert ("is hidden until an admin" if strict else "also if it reaches this computer later") in page
         await office.stop(anna)
         await office.start(bruno, chiara)
         await meet(chiara, bruno)

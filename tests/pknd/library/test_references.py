@@ -49,5 +49,5 @@ async def test_four_characters_name_an_item_where_they_are_unique(tmp_path: Path
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
         short = cid_text(missing.id).removeprefix(BEGINNING)
         assert await shown(short[:6]) == cid_text(later.id)
-        with pytest.raises(DomainError, match="first version is not on this machine"):
+        with pytest.raises(DomainError, match="first version is not on this computer"):
             await shown(short[:6] + FIRST_VERSION)

@@ -199,7 +199,7 @@ def refused(request: web.Request, why: str) -> web.Response:
     # The route instead of the path, which may hold a code that is still good.
     route = request.match_info.route.resource
     log.event("web.refused", LogLevel.WARNING, reason=why, path="" if route is None else route.canonical)
-    return web.Response(status=403, text="This page belongs to pkn on this machine.\n")
+    return web.Response(status=403, text="This page belongs to pkn on this computer.\n")
 
 
 @web.middleware

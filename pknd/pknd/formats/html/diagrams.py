@@ -57,7 +57,7 @@ class Diagrams:
             if drawn is None:
                 if not self._start():
                     seconds = 0 if find_spec("mmdr") else seconds
-                    return _undrawn(source, "pkn cannot draw diagrams on this machine")
+                    return _undrawn(source, "pkn cannot draw diagrams on this computer")
                 began = time.perf_counter()
                 try:
                     drawn, until = self._draw(source), math.inf

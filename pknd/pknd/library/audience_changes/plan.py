@@ -112,7 +112,7 @@ def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Hel
     if state.is_trashed:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     if not held.head:
-        raise DomainError(ErrorCode.CONFLICT, "it has moved, and its new copy is not on this machine")
+        raise DomainError(ErrorCode.CONFLICT, "it has moved, and its new copy is not on this computer")
     return held
 
 

@@ -162,8 +162,8 @@ def _lone_machine(
         return
     if len(devices_of(db, people.me)) < 2:
         yield (
-            "the section has only one machine, so this one will hold the only copy;"
-            " make a new backup afterwards, or add a member or a second machine"
+            "the section has only one computer, so this one will hold the only copy;"
+            " make a new backup afterwards, or add a member or a second computer"
         )
 
 
@@ -208,7 +208,7 @@ def _erasure(
     whom = _with_members(people, circle)
     yield f"this erases {titles} for good, for all of {whom}: {described(db, records, people)}"
     if partly := [plan.item.held for plan in erasing if lacks_versions(db, plan.item.id)]:
-        yield f"this machine lacks earlier versions of {_titles(partly)}; {NOT_ERASED}"
+        yield f"this computer lacks earlier versions of {_titles(partly)}; {NOT_ERASED}"
     shown = {one.id for plan in erasing for one in plan.attachments}
     files = [held for plan in erasing for cid in plan.erased[:-1] if (held := current_version(db, cid))]
     if copied := [one for one in files if one.record.item_id in shown]:

@@ -196,7 +196,7 @@ class ContentReader:
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
-            "its author has changed or removed the file, and no connected peer has the original",
+            "its author has changed or removed the file, and no connected computer has the original",
             "ask the author to publish it again"
             if now is None or now.head
             else Notice(
@@ -236,14 +236,16 @@ class ContentReader:
 
 def _unreachable(lost: OriginalChanged | None, *, spoiled: bool = False) -> DomainError:
     if spoiled:
-        problem = "this disk has damaged a part of the content, and no connected peer has it"
-        return DomainError(ErrorCode.UNREACHABLE, problem, "try again when a peer that has it is connected")
+        problem = "this disk has damaged a part of the content, and no connected computer has it"
+        return DomainError(
+            ErrorCode.UNREACHABLE, problem, "try again when a computer that has it is connected"
+        )
     if lost is not None:
-        problem = f"{lost}, and no connected peer has the original"
+        problem = f"{lost}, and no connected computer has the original"
         return DomainError("original-changed", problem, _PUT_BACK)
     return DomainError(
         ErrorCode.UNREACHABLE,
-        "no connected peer has the content",
+        "no connected computer has the content",
         Notice("try again when its author is connected", NextStep(Step.LIST_PEERS)),
     )
 

@@ -198,7 +198,7 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     if view is not None:
         notes = (f"erases {described(db, (*versions, *remarks), view)}, for all members",)
         if lacks_versions(db, state.item):
-            notes += (f"this machine lacks earlier versions; {NOT_ERASED}",)
+            notes += (f"this computer lacks earlier versions; {NOT_ERASED}",)
     return Erasure(
         state,
         Act.ERASED,

@@ -78,7 +78,7 @@ class Accepting:
                 else fetch_current(store, contents, item, timeout_s)
             )
             if now is None:
-                raise DomainError(ErrorCode.UNREACHABLE, "it has no text on this machine")
+                raise DomainError(ErrorCode.UNREACHABLE, "it has no text on this computer")
             merged = (
                 cid_text(one.record.id),
                 *(exact_ref(held.record) for held in now.versions),

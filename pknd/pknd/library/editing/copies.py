@@ -150,4 +150,4 @@ def _with_content(store: Store, held: Held, captured: Captured) -> Captured:
 
 
 def _missing(item: Item) -> DomainError:
-    return DomainError(ErrorCode.UNREACHABLE, f"the content of {item.title!r} is not on this machine")
+    return DomainError(ErrorCode.UNREACHABLE, f"the content of {item.title!r} is not on this computer")

@@ -30,7 +30,7 @@ from pknd.storage.store.store import Store
 
 _AT_ONCE = 100
 """Number of records stored in one transaction."""
-AHEAD = "its last change is dated ahead of this machine's clock; check the clocks, or try again later"
+AHEAD = "its last change is dated ahead of this computer's clock; check the clocks, or try again later"
 
 
 @dataclass(slots=True)

@@ -96,7 +96,7 @@ async def suggest(
     waits = (
         f"your suggestion waits for {name} to accept it; all readers of the text can see it"
         if request.suggest
-        else f"your edit shows once the machine of {name} has taken it in"
+        else f"your edit shows once the computer of {name} has taken it in"
     )
     return Published(
         cid_text(record.id),

@@ -37,8 +37,8 @@ def notes_on(captured: Captured) -> tuple[str, ...]:
 def note_on_hidden(count: int) -> tuple[str, ...]:
     """Build the notice that a text's `<!-- -->` comments stay private."""
     if count == 1:
-        return ("its hidden comment stays on your machines",)
-    return (f"its {count} hidden comments stay on your machines",) if count else ()
+        return ("its hidden comment stays on your computers",)
+    return (f"its {count} hidden comments stay on your computers",) if count else ()
 
 
 def analysed_part(text: str) -> str:

@@ -647,12 +647,12 @@ def _expect_added(outcome: Outcome, record: Record) -> None:
     if outcome.reason == DEVICE_REMOVED:
         raise DomainError(
             ErrorCode.CONFLICT,
-            "this machine was removed from your devices",
+            "this computer was removed from your devices",
             "stop pkn, and start it with --new-key",
         )
     if outcome.status not in (Status.ADDED, Status.KNOWN):
         raise DomainError(
             ErrorCode.CONFLICT,
             f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
-            "check this machine's clock",
+            "check this computer's clock",
         )

@@ -48,7 +48,7 @@ class Quotes:
         if not typed.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
         if (text := await self._passages(await self._describe(versions))) is None:
-            raise DomainError(ErrorCode.CONFLICT, "it has no text on this machine", "leave the quote out")
+            raise DomainError(ErrorCode.CONFLICT, "it has no text on this computer", "leave the quote out")
         before, after = request.before[-_MOST_TYPED_CHARS:], request.after[:_MOST_TYPED_CHARS]
 
         def work() -> model.Quote:

@@ -143,7 +143,7 @@ class SignOffs:
             is_whole = len(held) == len(ids) and all(one.record.item_id == state.item for one in held)
             text = await fetch_versions(store, self._contents, held, _FETCH_SECONDS) if is_whole else None
             if text is None:
-                raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this machine")
+                raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this computer")
             texts.append(text.text)
         diff = await compared(partial(unified_diff, texts[0], texts[1], (signature.text.words, "now")))
         return ChangesSince(cid_text(state.item), signature, diff, tuple(map(cid_text, state.wording.merged)))
@@ -277,7 +277,7 @@ class SignOffs:
             if must_share and await self._restate(ref) is None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    "this machine cannot publish it again for the members who joined without the past",
+                    "this computer cannot publish it again for the members who joined without the past",
                     "have its owner save a new version, and remind then",
                 )
             written = await self._write(ref, PLEASE_READ, mark)
@@ -416,7 +416,7 @@ def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
     base = base_of_mark(db, held, held.record.id, READ, named[: limits.REPLACES + 1], ledger.view.me)
     for one in held_versions(db, base):
         if getattr(one.record.body, "payload", None) and not is_complete(db, one.rowid):
-            raise DomainError(ErrorCode.NO_PAYLOAD, "its content is not on this machine", "open it first")
+            raise DomainError(ErrorCode.NO_PAYLOAD, "its content is not on this computer", "open it first")
     if len(base) > limits.REPLACES:
         raise DomainError(ErrorCode.TOO_MANY, f"a text has at most {limits.REPLACES} versions")
     return base

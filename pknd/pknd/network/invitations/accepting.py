@@ -46,7 +46,7 @@ _FLAWS = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
     Flaw.TYPO: ("the invitation has a typing error", "copy it again"),
-    Flaw.TOO_NEW: ("this invitation is from a newer pkn", "update pkn on this machine"),
+    Flaw.TOO_NEW: ("this invitation is from a newer pkn", "update pkn on this computer"),
 }
 
 
@@ -163,7 +163,7 @@ class Joins:
         if content.kind is Kind.DEVICE:
             raise DomainError(
                 ErrorCode.BAD_INVITATION,
-                "this invitation is for a further machine, not for another person",
+                "this invitation is for a further computer, not for another person",
                 NextStep(Step.JOIN_DEVICE),
             )
         view = self._people.view

@@ -19,7 +19,9 @@ DIAL_SECONDS = 8.0
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
-_NO_ANSWER = Notice("no answer: the machine is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER)
+_NO_ANSWER = Notice(
+    "no answer: the computer is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER
+)
 _BUSY = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
@@ -88,7 +90,7 @@ async def _dial(
             connection = await way()
     except ChannelError as error:
         own = error.code is CloseCode.SELF
-        problem = "this machine itself answers: you may be on another network" if own else error.reason
+        problem = "this computer itself answers: you may be on another network" if own else error.reason
         if error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW):
             problem = _BUSY
     except TimeoutError as error:

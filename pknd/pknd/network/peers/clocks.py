@@ -69,8 +69,8 @@ class Clocks:
         hours, minutes = divmod(round(abs(off) / 60_000), 60)
         span = f"{hours} h {minutes} min" if hours else f"{minutes} min"
         if off < 0:
-            return f"this machine's clock is {span} behind the others; correct it"
-        return f"others see it {span} late, because this machine's clock is ahead; correct it"
+            return f"this computer's clock is {span} behind the others; correct it"
+        return f"others see it {span} late, because this computer's clock is ahead; correct it"
 
     def _elapsed_ms(self) -> int:
         return int(self._monotonic() * 1000)

@@ -31,7 +31,10 @@ def following_question(
     facts = [f"{named(view, [new.owner], names)} {'continues' if new.root else 'made'} {new.name}"]
     admins = named(view, new.admins, names)
     if old is None:
-        facts += [f"admins: {admins}", "your other machines follow too, also if they know other admins of it"]
+        facts += [
+            f"admins: {admins}",
+            "your other computers follow too, also if they know other admins of it",
+        ]
     else:
         names = {**names, **old.names}
         facts += [

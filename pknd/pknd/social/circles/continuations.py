@@ -154,7 +154,7 @@ def doubts(
     if view.me in old.people and not old.has_past(view.me):
         yield "you cannot read its earliest pages, so newcomers would not get them"
     if env.store.pause.is_on:
-        yield "this machine is back at an earlier state, and may list people who were removed since"
+        yield "this computer is back at an earlier state, and may list people who were removed since"
     if behind := outdated(db, old.people - old.admins):
         yield f"{view.listed(behind)} must update pkn to come along"
 

@@ -52,7 +52,7 @@ def forgetting_question(view: PeopleView, team: Team) -> str:
     """Build the prompt that asks the user to withdraw their removal of people, which the team refused."""
     people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
     return (
-        f"the members of {team.name} refused your removal of {people}; this machine would forget it,"
+        f"the members of {team.name} refused your removal of {people}; this computer would forget it,"
         f"{' also in the sections,' if any(one.follows == team.id for one in view.teams.values()) else ''}"
         f" and if you are still a member, {people} would read what you wrote there since"
     )

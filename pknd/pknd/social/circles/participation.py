@@ -95,9 +95,9 @@ class Participation(CircleCommands):
             notes.append(f"you also leave its sections: {', '.join(sections)}")
         if state is JoinState.NOT_NOW:
             notes.append(
-                "an admin is connected, but has not confirmed it; this machine goes on asking"
+                "an admin is connected, but has not confirmed it; this computer goes on asking"
                 if is_connected
-                else "no admin is connected; you leave its list when this machine reaches one"
+                else "no admin is connected; you leave its list when this computer reaches one"
             )
         notes.append(
             "once you are off its list, its links no longer work and only an admin can add you again"
@@ -118,7 +118,7 @@ class Participation(CircleCommands):
                 raise question(forgetting_question(view, team), "talk to the members first")
             await store.write(lambda db: forget_refused(db, view.me, team.id))
             await self.announce(team.id, [])
-            said = "this machine has forgotten the refused removals, and takes the members' list"
+            said = "this computer has forgotten the refused removals, and takes the members' list"
             return with_warnings(await self.present(await store.read(lambda db: stored(db, team))), said)
         circle = await store.read(lambda db: _circle_to_join(db, view, ref))
         had_left = (await store.read(choices_of_circles)).get(circle.id) is False
@@ -179,7 +179,7 @@ class Participation(CircleCommands):
                 return
         if not yes:
             raise question(
-                f"some of your pages in {circle.name} are on this machine only",
+                f"some of your pages in {circle.name} are on this computer only",
                 "wait until the team lists none",
             )
 

@@ -77,7 +77,7 @@ class Roles:
             await self._circles.announce(audience, records)
         said += _in_sections(self._people.view, circle, person, role, set(sections))
         if not told:
-            said.append("no member is connected; the new role counts once this machine reaches them")
+            said.append("no member is connected; the new role counts once this computer reaches them")
         return with_warnings(await self._circles.circle(ref), *said)
 
 
@@ -139,7 +139,7 @@ def _ask(
             doubts.append(f"no other member is connected, so people whom {name} added lately would be out")
     if role == READER and is_alone:
         doubts.append(
-            f"this machine has no other member connected and may lack work of {name},"
+            f"this computer has no other member connected and may lack work of {name},"
             " which would be hidden until an admin accepts it"
         )
     if role != READER and (waiting := withheld_work(db, circle.id, [person])):
@@ -156,11 +156,11 @@ def _consequences(
         yield f"{name} is a writer, who adds and edits pages"
     else:
         yield f"{name} is a reader, who reads, comments and suggests changes"
-        yield "their work on this machine stays; what arrives later counts only if an admin accepts it"
+        yield "their work on this computer stays; what arrives later counts only if an admin accepts it"
         if older := view.listed(seen_older(db, view, before.people)):
             yield f"the older pkn of {older} does not enforce that; ask them to update it"
     if person in before.admins:
-        yield f"erasures and changes of other people's notes by {name} count only if this machine has them"
+        yield f"erasures and changes of other people's notes by {name} count only if this computer has them"
     if person in before.admins and membership(before).invitations(db, view.me, now):
         yield "the team's links no longer work; make a new link for newcomers"
 

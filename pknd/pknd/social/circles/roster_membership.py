@@ -42,7 +42,7 @@ class RosterMembership:
     def check_admin(self, view: PeopleView) -> None:
         name, owner = self.circle.name, self.circle.owner
         if self.circle.has_changes:
-            raise conflict(f"this machine lacks the latest changes of {name}", "connect to a member first")
+            raise conflict(f"this computer lacks the latest changes of {name}", "connect to a member first")
         if owner != view.me:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
@@ -80,10 +80,10 @@ class RosterMembership:
         """Convert the circle into a team, which can have several admins and more members."""
         needs = f"a second admin, a reader, a mailbox, or more than {MOST_MEMBERS} members,"
         if env.store.pause.is_on:
-            raise conflict(f"{needs} must wait while sharing is paused", "review this machine's state first")
+            raise conflict(f"{needs} must wait while sharing is paused", "review this computer's state first")
         if outdated(db, [env.keys.author]):
             raise conflict(
-                f"{needs} needs a newer pkn on another machine of yours",
+                f"{needs} needs a newer pkn on another computer of yours",
                 "update and connect it, or remove that device",
             )
         writer = TeamWriter(db, env, self.circle.id)

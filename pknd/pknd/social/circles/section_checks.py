@@ -31,10 +31,12 @@ def check_new_section(
     if circles_called(view.circles, view, name) or known_circle(db, named_circle(view.me, name)):
         raise conflict(f"{name!r} is or was the name of a team of yours", "choose another name")
     if env.store.pause.is_on:
-        raise conflict("a new section must wait while sharing is paused", "review this machine's state first")
+        raise conflict(
+            "a new section must wait while sharing is paused", "review this computer's state first"
+        )
     if outdated(db, [view.me]):
         raise conflict(
-            "a section needs a newer pkn on another machine of yours",
+            "a section needs a newer pkn on another computer of yours",
             "update and connect it, or remove that device",
         )
     _check_colleagues(db, view, team, people)
@@ -45,7 +47,7 @@ def check_newcomers(db: Connection, view: PeopleView, circle: AnyCircle, people:
     if (audience := followed_team(circle)) is None:
         return
     if (team := known_circle(db, audience)) is None:
-        raise conflict(f"this machine lacks the team of {circle.name}", "connect to a member first")
+        raise conflict(f"this computer lacks the team of {circle.name}", "connect to a member first")
     _check_colleagues(db, view, team, people)
 
 

@@ -36,7 +36,7 @@ from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import known_circle
 
-_NOT_TOLD = "no member is connected; they learn of it when this machine reaches one"
+_NOT_TOLD = "no member is connected; they learn of it when this computer reaches one"
 
 
 class NamedCircles(SectionCommands, Participation):
@@ -157,7 +157,7 @@ class NamedCircles(SectionCommands, Participation):
             # For an admin, the same question has a further reason.
             guests = "; people whom they added lately may be out too" if circle.admins & set(people) else ""
             raise question(
-                f"no member of {circle.name} is connected, so this machine may lack work of"
+                f"no member of {circle.name} is connected, so this computer may lack work of"
                 f" {view.listed(people)}; {removal_rule(strict=True)}{guests}",
                 "connect to a member first",
             )
@@ -175,7 +175,7 @@ class NamedCircles(SectionCommands, Participation):
             way = (
                 " through the mailbox"
                 if (followed_team(circle) or circle.id) in posted
-                else ": keep this machine running"
+                else ": keep this computer running"
             )
             said.append(
                 f"no member is connected, so the removal still has to travel{way};"
@@ -203,7 +203,7 @@ class NamedCircles(SectionCommands, Participation):
             if key is None:
                 raise DomainError(
                     ErrorCode.BAD_REQUEST,
-                    f"the key of {circle.name} is not on this machine yet",
+                    f"the key of {circle.name} is not on this computer yet",
                     "try again when another member is online",
                 )
             others = [one for one in people if one not in circle.former | readers_of(circle)]
@@ -245,4 +245,4 @@ def _fate_of_work(
     if request.strict and (gone := view.listed(set(people) - circle.people)):
         yield f"it is too late for a strict removal of {gone}, who left before; their earlier work stays"
     if not request.strict and (admins := view.listed(circle.admins.intersection(people))):
-        yield f"erasures and changes of other people's notes by {admins} count only if this machine has them"
+        yield f"erasures and changes of other people's notes by {admins} count only if this computer has them"

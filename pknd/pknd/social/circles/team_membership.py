@@ -268,9 +268,9 @@ def removal_rule(strict: bool) -> str:
     """
     if strict:
         return (
-            "only their work that is on this machine stays, and the rest is hidden until an admin accepts it"
+            "only their work that is on this computer stays, and the rest is hidden until an admin accepts it"
         )
-    return "what they wrote until now stays, also if it reaches this machine later"
+    return "what they wrote until now stays, also if it reaches this computer later"
 
 
 def check_size(people: int) -> None:

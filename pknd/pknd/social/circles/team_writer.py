@@ -63,7 +63,7 @@ class TeamWriter:
         log, device = team.log, device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
             raise DomainError(
-                ErrorCode.CONFLICT, "this machine was removed from your devices", "use another one"
+                ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
             )
         self._seen |= team.people
         try:

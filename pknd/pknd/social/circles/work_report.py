@@ -115,7 +115,7 @@ def _seat_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Ale
         (
             "circle-voided",
             circle.voided,
-            f"{name} lost people whom a removed admin or machine added; add or remove them",
+            f"{name} lost people whom a removed admin or computer added; add or remove them",
         ),
     ):
         if people:

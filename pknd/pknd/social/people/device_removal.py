@@ -121,8 +121,8 @@ class DeviceRemoval:
         if found.this:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{found.name} is this machine, which cannot remove itself",
-                "remove it from another machine of yours",
+                f"{found.name} is this computer, which cannot remove itself",
+                "remove it from another computer of yours",
             )
         if request.since is not None and request.since > self._env.now():
             raise DomainError(
@@ -166,7 +166,7 @@ class DeviceRemoval:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"the store refused the removal: {outcome.reason}",
-                    "check this machine's clock",
+                    "check this computer's clock",
                 )
         # Ingesting deletes nothing in a home that once had this key.
         delete_void(db, me, device)
@@ -200,6 +200,6 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
             code=NoticeCode.ARRIVED_AFTER_LOSS,
         )
     if plan.without_content:
-        yield f"this machine lacks the content of {plan.without_content} of its pages: fetch it first"
+        yield f"this computer lacks the content of {plan.without_content} of its pages: fetch it first"
     if recovered:
-        yield "friends delete what it wrote and this machine lacks: check that all your teams are back"
+        yield "friends delete what it wrote and this computer lacks: check that all your teams are back"

@@ -81,7 +81,7 @@ class MissingContents:
 
     async def _fetch(self, one: Exported) -> None:
         held = await self._env.store.read(lambda db: get_row(db, one.row))
-        problem = "no connected machine has its content"
+        problem = "no connected computer has its content"
         if held is not None:
             try:
                 if await self._contents.bring(held, self._timeout_s):

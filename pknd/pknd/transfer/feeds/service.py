@@ -165,7 +165,7 @@ class FeedService:
         offline = {feed.number for feed in ready} - {one.feed.number for one in found}
         failed = [FeedProblem(_name(one.feed), one.problem) for one in found if one.problem is not None]
         failed += [
-            FeedProblem(_name(one), "this machine is offline") for one in ready if one.number in offline
+            FeedProblem(_name(one), "this computer is offline") for one in ready if one.number in offline
         ]
         yield RefreshedFeeds(
             len(found),

@@ -72,3 +72,9 @@ def test_commands_are_named_only_where_the_page_has_no_way() -> None:
 )
 def test_a_message_keeps_its_words(message: str, shown: str) -> None:
     assert sentence(message) == shown
+
+
+def test_scripts_say_computer_too() -> None:
+    said = re.compile(r'["`][^"`\n]* (?:machine|peer)s?\b[^"`\n]*["`]')
+    scripts = Path(web.__file__).with_name("static").glob("*.js")
+    assert [text for script in scripts for text in said.findall(script.read_text("utf-8"))] == []

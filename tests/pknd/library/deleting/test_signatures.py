@@ -142,7 +142,7 @@ async def test_a_newcomer_gets_earlier_signatures_only_after_a_second_yes(tmp_pa
 
         await circles.new_section("safe", CIRCLE, CircleRequest())
         done = await ann.daemon.library.readers.change(items[1], replace(MOVE, audience="safe"))
-        assert "only one machine" in done.plan[1]
+        assert "only one computer" in done.plan[1]
         file, _ = await annexes(ann, items[1])
         assert (await seen(ann.daemon, file.id)).audience == "safe"
         assert await proven(ann, file.id) == (TEXT + "b", 1)

@@ -526,7 +526,7 @@ async def test_without_its_author_it_is_said_that_nobody_online_holds_it(tmp_pat
             await arrived(ben, item)
         await settle()
         assert not b.network.channel.connections
-        with pytest.raises(DomainError, match="no connected peer has the content"):
+        with pytest.raises(DomainError, match="no connected computer has the content"):
             await whole(ben, item)
 
 

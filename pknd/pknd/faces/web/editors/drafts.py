@@ -106,7 +106,7 @@ async def _discard(request: web.Request) -> web.StreamResponse:
     if draft.shared and "undone" not in sheet.values:
         said.append(
             "Colleagues who wrote with you may have a copy."
-            " Their Done leaves your words out, or asks if your machine is not connected to theirs."
+            " Their Done leaves your words out, or asks if your computer is not connected to theirs."
         )
     if form is not None:
         editor = "suggest" if form.draft.place == "suggest" else "edit"

@@ -81,7 +81,9 @@ class PhoneAccess:
         hosts = [urlsplit(outer).hostname or ""] if outer else await self._hosts()
         if not hosts:
             raise DomainError(
-                ErrorCode.CONFLICT, "this machine is in no network", "connect it to the network of your phone"
+                ErrorCode.CONFLICT,
+                "this computer is in no network",
+                "connect it to the network of your phone",
             )
         async with self._turn:
             fingerprint = await self._serve(hosts, [self.paired.port or PHONE_PORT, 0])
