@@ -42,6 +42,7 @@ def prepare(ada: Person, bruno: Person, chiara: Person) -> None:
     """Start three daemons, and let them work on one handbook."""
     for person in (ada, bruno, chiara):
         person.pkn("up", "--name", person.name, "--listen", "127.0.0.1:0", "--no-mdns")
+    ada.pkn("config", "set", "notifications", "false")
     bruno.pkn("team", "new", "aero")
     bruno.pkn("import", str(GARDENS.parent / "handbook"), "--to", "aero", "--kind", "page", "--yes")
     link = bruno.pkn("invite", "--team", "aero").strip()
@@ -63,8 +64,10 @@ def take(invitation: str) -> None:
         view = browser.new_page(viewport={"width": WIDTH, "height": 800}, color_scheme="light")
         view.goto(invitation)
         view.get_by_role("link", name="aero", exact=True).first.click()
+        view.locator("#masthead").wait_for()
         save(view, "home", 880)
         view.get_by_role("link", name="Wind tunnel", exact=True).first.click()
+        view.get_by_role("heading", name="Wind tunnel", level=1).wait_for()
         save(view, "item", 860)
         view.get_by_role("link", name="Edit", exact=True).click()
         view.locator(".visual img[src]").first.wait_for()

@@ -51,7 +51,7 @@ def standing(person: Person | Peer | Expert) -> str:
     is_far = person.trust is Trust.NONE and not (person.circles or person.distance)
     if is_far and person.former_circles:
         return f"formerly in {harmless(', '.join(person.former_circles))}"
-    if is_far and isinstance(person, Person) and person.met_in:
+    if is_far and person.met_in:
         return "former colleague"
     return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
 

@@ -41,6 +41,7 @@ class Expert:
     items: tuple[ItemSummary, ...]
     circles: tuple[str, ...] = ()
     former_circles: tuple[str, ...] = ()
+    met_in: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

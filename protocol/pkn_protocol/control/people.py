@@ -42,8 +42,8 @@ class Peer:
     `name` is claimed by the other side, `petname` ours. `last_seen` in ms since the epoch. `items` counts
     the author's items held here; bytes are those of this daemon's run. `problem` says why the last try
     failed; `fetching` how far it is with what is lacking here and held there. `way` is `direct` or `relayed`
-    while it is connected; `through` names the friend who relays. `items`, `circles` and `former_circles` are
-    as in `Person`.
+    while it is connected; `through` names the friend who relays. `items`, `circles`, `former_circles` and
+    `met_in` are as in `Person`.
     """
 
     device: str
@@ -67,6 +67,7 @@ class Peer:
     through: str | None = None
     circles: tuple[str, ...] = ()
     former_circles: tuple[str, ...] = ()
+    met_in: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

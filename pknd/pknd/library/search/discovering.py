@@ -243,6 +243,7 @@ def _expert(
         distance=view.distances.get(author),
         circles=view.circles_with(author),
         former_circles=view.circles_left_by(author),
+        met_in=view.met_in.get(author, ()),
         score=score,
         matching=len(items),
         items=tuple(

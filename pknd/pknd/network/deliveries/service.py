@@ -29,9 +29,11 @@ from pknd.storage.store.records.deliveries import (
     stages_of,
     waiting_stage,
 )
+from pknd.storage.store.social.circle_members import changes_after
 from pknd.storage.store.social.peers import last_heard
 from pknd.storage.store.store import Store
 
+SAFE = "safe"
 _NAMES: Mapping[int, str] = {Stage.LOCAL: LOCAL, Stage.OWN_DEVICES: OWN_DEVICES, Stage.MAILBOX: MAILBOX}
 _ASKING_SECONDS = 0.3
 _POSTING_SECONDS = 3.0
@@ -66,7 +68,7 @@ class Deliveries:
         self._store, self._people, self._network, self._receipts = store, people, network, receipts
         self._counts: list[tuple[str, int, int, int, int]] = []
         self._counted_at = self._staged_at = -1
-        self._stage = 0
+        self._stage: Stage | None = None
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
         """Count what waits. This reads the store only after a change."""
@@ -75,11 +77,33 @@ class Deliveries:
         return tuple(self._group(*row) for row in self._counts if self._has_readers(row[0]))
 
     async def stage_in_teams(self) -> str | None:
-        """Say where work for the user's teams waits, if any does. Each view asks, so this counts nothing."""
+        """Return the stage of the user's work for teams, SAFE, or None if that is not known.
+
+        Each view asks, so this counts nothing.
+        """
+        if self._store.is_damaged:
+            return None
         if (stamp := self._store.changes.count(*_TOPICS, Topic.PEOPLE)) != self._staged_at:
             work = partial(waiting_stage, audiences=self._people.view.circles)
             self._stage, self._staged_at = await self._store.read(work), stamp
-        return _NAMES.get(self._stage)
+        if self._stage is not None:
+            return _NAMES.get(self._stage)
+        return None if await self._may_rest_on_leaver() else SAFE
+
+    async def _may_rest_on_leaver(self) -> bool:
+        """Tell whether a team has been silent since it lost a member, who may have given the only receipt."""
+        view, online = self._people.view, self._network.authors()
+        silent = {team: people for team, people in view.colleagues.items() if online.isdisjoint(people)}
+
+        def work(db: sqlite3.Connection) -> bool:
+            heard = last_heard(db)
+            return any(
+                all(heard.get(person, 0) < change.time for person in silent[change.circle])
+                for change in changes_after(db, 0)
+                if change.circle in silent and not change.present
+            )
+
+        return any(view.circles[team].former for team in silent) and await self._store.read(work)
 
     async def checked(self) -> tuple[Undelivered, ...]:
         """Count what waits, after asking the connected readers if one request can do that."""

@@ -68,7 +68,7 @@ class Redating:
             names = list(dict.fromkeys(_called(db, one) for one in items[:_MOST_NAMED]))
             more = f" and {len(items) - _MOST_NAMED} more" if len(items) > _MOST_NAMED else ""
             text = f"others do not see your changes that are dated over a day ahead: {', '.join(names)}{more}"
-            advice = "set this computer's clock right and connect to a computer; pkn then dates and sends them again"
+            advice = "set this computer's clock right; pkn sends them again once somebody is online"
             return [Alert("dated-ahead", text, advice)]
 
         return await env.store.read(work)

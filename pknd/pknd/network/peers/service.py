@@ -250,6 +250,7 @@ class PeerDirectory:
             distance=None if author is None else view.distances.get(author),
             circles=view.circles_with(author),
             former_circles=view.circles_left_by(author),
+            met_in=() if author is None else view.met_in.get(author, ()),
             state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
             found=Found(found),
             addresses=addresses,

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_cli.output.people import standing
 from pkn_protocol.control.circles import CircleRequest
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, write
@@ -37,6 +38,9 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
             for address in (f"/items/{rota}", "/search?q=rota", "/search", "/people", f"/people/{key(anna)}"):
                 text = part_of((await browser.get(address))[1], "main").text_content()
                 assert "Anna" in text and "stranger" not in text, address
+            assert "stranger" not in part_of((await browser.get("/who?q=rota"))[1], "main").text_content()
+        peers = (await chiara.daemon.network.directory.peers()).peers
+        assert {standing(peer) for peer in peers} == {"former colleague"}
         async with browser_of(bruno.daemon) as browser:
             assert "You have left aero" in (await browser.send("/circles/leave", name="aero", sure="yes"))[1]
             await settle()
@@ -64,11 +68,24 @@ async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) ->
         await settle()
         async with browser_of(anna.daemon) as browser:
             _, page = await browser.get("/drafts")
-            assert "changes to send" in page and "all copies safe" not in page
+            assert "not all copied" in page and "all copies safe" not in page
             await office.start(bruno)
             await meet(anna, bruno)
             await settle(seconds=10)
             assert "all copies safe" in (await browser.get(part_of(page, "places").attrib["data-again"]))[1]
+            await circles(anna).remove("aero", CircleRequest((key(bruno),)))
+            await settle()
+            assert "all copies safe" not in (await browser.get("/drafts"))[1], "only the leaver had the rota"
+            await office.start(chiara)
+            await meet(anna, chiara)
+            await settle(seconds=10)
+            await office.stop(chiara)
+            await settle()
+            assert "all copies safe" in (await browser.get("/drafts"))[1]
+            # As after a repair, or for a page from another computer of hers.
+            await write(anna, "Menu", "aero")
+            await anna.env.store.write(lambda db: db.execute("UPDATE undelivered SET stage = 0").rowcount)
+            assert "all copies safe" not in (await browser.get("/drafts"))[1]
 
 
 async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,3 +95,5 @@ async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch:
         assert "Firewall" not in part_of((await browser.get("/machine"))[1], "main").text_content()
         monkeypatch.setattr("pknd.faces.web.settings.machine.is_loopback", lambda _: False)
         assert "sudo ufw allow" in (await browser.get("/machine"))[1]
+        monkeypatch.setattr("pkn_system.system.firewalls", Path.read_bytes)  # an unreadable state
+        assert (await browser.get("/machine"))[0] == 200

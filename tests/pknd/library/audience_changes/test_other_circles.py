@@ -136,7 +136,8 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         asked = ReadersRequest("board", confirmed=True, circle="team")
         await refused(ann.library.readers.change("hr/", asked), "unconfirmed")
         async with browser_of(ann) as browser:
-            assert "/folder/readers?circle=team" in (await browser.get("/folder?circle=team&path=/hr"))[1]
+            assert "Share with" not in (await browser.get("/folder?circle=team&path=/hr"))[1]
+            assert "/folder/readers?circle=team" in (await browser.get("/move?circle=team&path=/hr"))[1]
             assert "The team board" in (await browser.get("/folder/readers?circle=team&path=/hr"))[1]
             form = {"circle": "team", "path": "/hr", "to": "board", "folder": "staff"}
             _, page = await browser.send("/folder/readers", **form)

@@ -104,7 +104,7 @@ async def test_one_machine_of_the_author_takes_in_a_friends_edits(tmp_path: Path
                 assert have_same_state(ann, laptop)
             await reaches(ben.daemon, page)
         edit = ben.daemon.library.items.edit
-        assert "once the machine of Ann" in (await edit(page.id, EditRequest(text=HOT))).warnings[0]
+        assert "once the computer of Ann" in (await edit(page.id, EditRequest(text=HOT))).warnings[0]
         await edit(page.id, EditRequest(text=TEXT.replace("230", "9")))
         await edit(page.id, EditRequest(title="Mine", suggest=True))
         await edit(page.id, EditRequest(text=WEEKLY))

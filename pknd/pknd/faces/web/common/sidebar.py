@@ -15,7 +15,6 @@ from markupsafe import Markup
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.collections import TreeRequest
-from pkn_protocol.control.deliveries import MAILBOX
 from pkn_protocol.control.shelf import Shelved
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.paths import TOP
@@ -160,9 +159,9 @@ async def _first(request: web.Request) -> str:
 
 
 async def _again(request: web.Request) -> web.StreamResponse:
-    """Render the sidebar of an open view, if any tree has changed since `stamp`, or the state of `copies`."""
+    """Render the sidebar of an open view, if any tree has changed since `stamp`."""
     face, query, tree, item = request.app[FACE], request.query, None, None
-    if query.get("stamp") == str(request[STAMP]) and query.get("copies", "") == await _copies(face):
+    if query.get("stamp") == str(request[STAMP]):
         return web.Response(status=204)
     collections = face.services.collections
     # The page or its team may be gone.
@@ -195,15 +194,16 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
     first = [(Root(one.name), TOP) for one in teams[:1]]
     branch = list(levels) or (first if opened.branch is None else opened.branch)
     favourites: list[Shelved] = []
-    copies = ""
+    copies = None
     try:
-        copies = await _copies(face)
+        if any(face.services.people.view.colleagues.values()):
+            copies = await face.services.deliveries.stage_in_teams()
         favourites = await face.services.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
     except Exception as error:
         # The view itself may be the one that says how to repair the store.
         explained(error, request)
-    again = urlencode({"stamp": request[STAMP], "here": here, "copies": copies})
+    again = urlencode({"stamp": request[STAMP], "here": here})
     if item is not None:
         again += f"&item={quote(item.key)}{'&listed' * item.is_current}"
     elif tree is not None:
@@ -252,14 +252,6 @@ def _online(face: Face) -> dict[str, int]:
     people = face.services.people.online() - {view.me}
     colleagues = sum(any(one in members for members in view.colleagues.values()) for one in people)
     return {"colleagues": colleagues, "others": len(people) - colleagues}
-
-
-async def _copies(face: Face) -> str:
-    """Say if the user's work for teams is safe, posted or waiting. Empty without colleagues."""
-    if not any(face.services.people.view.colleagues.values()):
-        return ""
-    stage = await face.services.deliveries.stage_in_teams()
-    return "safe" if stage is None else "posted" if stage == MAILBOX else "waiting"
 
 
 def _open_in(request: web.Request) -> _Open:

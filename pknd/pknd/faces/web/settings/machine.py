@@ -15,6 +15,7 @@ from pkn_protocol.control.status import SettingSource
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import opening
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.settings.login import run_service
@@ -93,7 +94,12 @@ def _firewall_advice(peers: Peers) -> str:
     ports = [int(port) for host, _, port in addresses if not is_loopback(host.strip("[]"))]
     if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
         return ""
-    return next((opening(one, ports[0]) for one in system.firewalls(Path("/"))), "")
+    try:
+        return next((opening(one, ports[0]) for one in system.firewalls(Path("/"))), "")
+    except OSError as error:
+        # A managed computer may hide its firewall's state, and Settings must still open.
+        log.failure("firewall.unknown", error)
+        return ""
 
 
 async def _change(request: web.Request) -> web.StreamResponse:

@@ -123,16 +123,14 @@ def count_undelivered(db: sqlite3.Connection) -> list[tuple[str, int, int, int, 
     ).fetchall()
 
 
-def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> int:
-    """Return the stage of one record that waits, or 0. It is MAILBOX only if all are there."""
+def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Stage | None:
+    """Return the stage of one record without a receipt. It is MAILBOX only if all are there."""
     query = (
-        f"SELECT stage FROM {_ROWS} WHERE stage AND (stage = ?) = ? AND {_CURRENT}"  # noqa: S608
+        f"SELECT stage FROM {_ROWS} WHERE stage = ? AND {_CURRENT}"  # noqa: S608
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
     )
-    for is_posted in (False, True):
-        if row := db.execute(query, (Stage.MAILBOX, is_posted, *audiences)).fetchone():
-            return int(row[0])
-    return 0
+    stages = (Stage.LOCAL, Stage.OWN_DEVICES, Stage.UNKNOWN, Stage.MAILBOX)
+    return next((stage for stage in stages if db.execute(query, (stage, *audiences)).fetchone()), None)
 
 
 def stages_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:

@@ -126,8 +126,6 @@ async function renew() {
 document.addEventListener("pkn:view", () => asked++);
 document.addEventListener("pkn:changed", (event) => {
   const stamp = event instanceof CustomEvent ? event.detail : null;
-  const again = document.querySelector("#places")?.getAttribute("data-again") ?? "";
-  // A receipt changes no tree.
-  if (!again.includes(`?stamp=${stamp}&`) || /&copies=(waiting|posted)/.test(again)) renew();
+  if (!document.querySelector(`#places[data-again*="?stamp=${stamp}&"]`)) renew();
 });
 document.addEventListener("visibilitychange", renew);
