@@ -88,7 +88,7 @@ class ListFilter:
     unconfirmed: bool = False
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
     trash: bool = False
-    """The trash of the user's circles instead, the last trashed first. Only `audience` narrows it."""
+    """The user's and their circles' trash instead, the last trashed first. Only `audience` narrows it."""
     folder: str | None = None
     """Only items in or below this folder."""
     sections: bool = False

@@ -13,12 +13,14 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.storage.store.records.folder_names import readable_name
 from tests.support.authoring import seen
-from tests.support.folders import imported, write
+from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
+from tests.support.live import editor
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import Browser, browser_of, part_of
 from tests.support.settling import settle
@@ -54,6 +56,11 @@ async def trash(browser: Browser, folder: str = HR) -> None:
 async def restore(browser: Browser) -> None:
     assert (await browser.send("/folder/restore", key=await value(browser, "/trash", "key")))[0] == 200
     await settle()
+
+
+async def erasing(browser: Browser) -> str:
+    [address] = re.findall('href="(/folder/erase.*?)"', (await browser.get("/trash"))[1])
+    return str(address)
 
 
 async def changes(browser: Browser) -> list[str]:
@@ -168,3 +175,82 @@ async def test_own_notes_are_in_the_trash_of_both_machines_until_they_are_delete
         await browser.send(f"/items/{recipe}/retract", sure="yes")
         await restore(browser)
         assert await titles(laptop, None) == {"Diary"}
+        await trash(browser, "path=/hr")
+        assert "Diary</" not in (await browser.get("/search?q=diary"))[1]
+        address = await erasing(browser)
+        await browser.send(address, sure="yes", shown=await value(browser, address, "shown"))
+        await settle()
+        assert not await laptop.daemon.library.collections.folders.trashed(None)
+
+
+@pytest.mark.slow
+async def test_an_admin_erases_a_folder_and_a_reader_changes_none(tmp_path: Path) -> None:
+    async with (
+        wiki(tmp_path, "Ann", "Ben") as (ann, ben),
+        browser_of(ann.daemon) as hers,
+        browser_of(ben.daemon) as his,
+    ):
+        pay, leave, _ = await add(ben, "Pay"), await add(ben, "Leave"), await add(ann, "Keys")
+        async with editor(ben, pay) as typist:
+            await settle()
+            typist.type("unsaved")
+            await settle()
+            await trash(hers)
+            assert typist.last["ended"]["reason"] == "trashed"
+        await restore(hers)
+        async with editor(ben, pay) as typist:
+            await settle()
+            assert typist.words == ["unsaved"]
+        await trash(hers)
+        address, key = await erasing(hers), await value(hers, "/trash", "key")
+        shown = await value(hers, address, "shown")
+        assert "Only an admin" in (await his.send(address, sure="yes", shown=shown))[1]
+        await change(ben, leave, "Leave", "Holidays")
+        await settle()
+        await ann.daemon._services().roles.set_role("aero", RoleRequest("Ben", "reader", yes=True))
+        await settle()
+        for act in ("new", "trash", "restore"):
+            assert (await his.send(f"/folder/{act}?{HR}", name="Mine", key=key))[0] == 403
+        assert "Erase for good?" in (await hers.send(address, sure="yes", shown=shown))[1]
+        await hers.send(address, sure="yes", shown=await value(hers, address, "shown"))
+        assert await titles(ben) == {"Holidays"} and (await seen(ben.daemon, pay)).ended
+        assert "Nothing is in it" in (await his.get("/trash"))[1]
+
+
+@pytest.mark.slow
+async def test_no_edit_hides_in_an_import_or_a_restored_folder(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
+
+        async def news(since: int) -> list[str]:
+            await settle()
+            collections = ben.daemon.library.collections
+            told = await collections.changes(TreeRequest("aero"), since=since, skip=0, limit=9)
+            return [one.act for one in told.found]
+
+        for text, acts in (("Be kind.", ["imported"]), ("Be quick.", ["edited"] * 4)):
+            visit = ben.env.now()
+            book = write(tmp_path / "book", {f"hr/{n}.md": f"# Rule {n}\n\n{text}\n" for n in range(4)})
+            await imported(ann, book, audience="aero", pages=True, folder_names=True)
+            assert await news(visit) == acts
+        await trash(browser)
+        await restore(browser)
+        assert await news(visit) == ["restored", *acts]
+
+
+@pytest.mark.slow
+async def test_only_tools_that_nobody_wants_stay_out_of_a_team(tmp_path: Path) -> None:
+    names = (
+        "package.json",
+        "Dockerfile",
+        "deploy.sh",
+        "tox.ini",
+        "demo/Gemfile",
+        "demo/Rakefile",
+        "seo/CNAME",
+    )
+    files = {one: f"echo {one}" for one in names} | {"guide.md": "[Run](deploy.sh) with [[tox.ini]]."}
+    async with wiki(tmp_path, "Ann") as (ann,):
+        book = write(tmp_path / "book", files)
+        for pages, held in ((True, 6), (False, 8), (True, 8)):
+            report = await imported(ann, book, audience="aero", pages=pages)
+            assert len(await items(ann)) == held and not report["gone"]

@@ -284,3 +284,17 @@ async def test_a_phone_notifies_whatever_the_computer_does(tmp_path):
             await settle(30)
             assert b"Ada mentioned you in Plan" in stream.content.read_nowait()
             assert not stale.content.read_nowait()
+
+
+@pytest.mark.slow
+async def test_a_phone_trashes_and_restores_a_folder_but_erases_none(anna):
+    async with phone_of(anna) as phone:
+        await phone.send("/folder/new", name="Trips")
+        [shown] = re.findall('name="shown" value="(.+?)"', (await phone.get("/folder/trash?path=/Trips"))[1])
+        assert (await phone.send("/folder/trash?path=/Trips", shown=shown))[0] == 200
+        await settle()
+        page = (await phone.get("/trash"))[1]
+        assert "/folder/erase" not in page
+        await phone.send("/folder/restore", key=re.findall('name="key" value="(.+?)"', page)[0])
+        await settle()
+        assert "No pages yet" in (await phone.get("/folder?path=/Trips"))[1]

@@ -10,8 +10,9 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, Face, digest, field, go_to
 
 
 def routes() -> list[web.RouteDef]:
@@ -20,6 +21,8 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/retract", _delete),
         web.get("/items/{item}/erase", _erase_item),
         web.post("/items/{item}/erase", _erase_item),
+        web.get("/folder/erase", _erase_folder),
+        web.post("/folder/erase", _erase_folder),
         web.get("/erase", _erase_words),
         web.post("/erase", _erase_words),
     ]
@@ -66,6 +69,18 @@ async def _erase_item(request: web.Request) -> web.StreamResponse:
     return await _answer(request, wanted, sure=field(fields, "sure"))
 
 
+async def _erase_folder(request: web.Request) -> web.StreamResponse:
+    """Show the plan for a folder in the trash. Its form carries it out, unless the pages have changed."""
+    face = request.app[FACE]
+    fields = await face.form(request) if request.method == "POST" else {}
+    folder, items = await face.services.collections.folders.find_trashed(request.query.get("key", ""))
+    if folder.circle and not (await face.services.circles.circle(folder.circle, copies=False)).admin:
+        raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase a folder", "ask one")
+    wanted, shown = RetractRequest(tuple(map(cid_text, items)), others=True), digest(sorted(items))
+    sure = field(fields, "sure") if field(fields, "shown") == shown else ""
+    return await _answer(request, wanted, sure=sure, shown=shown)
+
+
 async def _erase_words(request: web.Request) -> web.StreamResponse:
     """Ask for the words, show where they are, and erase them. They never stand in an address."""
     face, circle = request.app[FACE], request.query.get("circle", "")
@@ -83,7 +98,9 @@ async def _erase_words(request: web.Request) -> web.StreamResponse:
     return await _answer(request, wanted, sure=field(fields, "sure"))
 
 
-async def _answer(request: web.Request, wanted: RetractRequest, *, sure: str) -> web.StreamResponse:
+async def _answer(
+    request: web.Request, wanted: RetractRequest, *, sure: str, shown: str = ""
+) -> web.StreamResponse:
     face = request.app[FACE]
     summary = await _run(
         face, replace(wanted, dry_run=sure not in ("yes", "anyway"), anyway=sure == "anyway")
@@ -99,6 +116,7 @@ async def _answer(request: web.Request, wanted: RetractRequest, *, sure: str) ->
         "erase.html",
         circle=circle,
         plan=summary,
+        shown=shown or summary.shown,
         words=wanted.words,
         inside=wanted.inside_words,
         onward=onward,
