@@ -3,9 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from subprocess import DEVNULL, PIPE, STDOUT
+import os
+import threading
+from subprocess import DEVNULL, PIPE, STDOUT, Popen
+from typing import IO
 
 from pkn_system import system
+
+_CHUNK_BYTES = 65536
+_DRAIN_SECONDS = 3.0
+"""Time to read the rest after a program's end. One that it has started may hold the pipe for good."""
 
 
 async def output_of(*command: str, with_errors: bool = False) -> bytes:
@@ -15,9 +22,22 @@ async def output_of(*command: str, with_errors: bool = False) -> bytes:
     )
     try:
         # Shielded, so that the thread runs in any case: it closes the pipe and collects the process.
-        output, _ = await asyncio.shield(
-            asyncio.get_running_loop().run_in_executor(None, process.communicate)
-        )
+        return await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, _collect, process))
     finally:
         process.kill()
-    return output
+
+
+def _collect(process: Popen[bytes]) -> bytes:
+    # No temporary file: a backup must be able to say that the disk is full.
+    chunks: list[bytes] = []
+
+    def read(pipe: IO[bytes]) -> None:
+        with pipe:
+            while chunk := os.read(pipe.fileno(), _CHUNK_BYTES):
+                chunks.append(chunk)
+
+    reader = threading.Thread(target=read, args=(process.stdout,), daemon=True)
+    reader.start()
+    process.wait()
+    reader.join(_DRAIN_SECONDS)
+    return b"".join(chunks.copy())
