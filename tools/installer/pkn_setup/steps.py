@@ -13,9 +13,7 @@ assert sys.platform == "win32"
 
 from pkn_cli.commands.repair import last_options
 from pkn_cli.context import App
-from pkn_cli.service.manager import daemon_command, errors_file, manager_of
 from pkn_client.process import daemon_process
-from pkn_system import system
 from pkn_system.home import home_folder
 from pknd.base.version import VERSION
 from pknd.main import load_daemon
@@ -24,8 +22,6 @@ from . import windows
 from .installations import find_newer, find_uv_tools, remove_uv_tool
 
 _NEWER = 3
-_STOP_SECONDS = 300
-"""A silent setup must end even if a daemon hangs in its start."""
 _OWN = Path(sys.prefix)
 _APP = _OWN.with_name("app")
 _STOPPED = _OWN.with_name("stopped.json")
@@ -56,12 +52,11 @@ def resume() -> None:
 
 def finish() -> None:
     """Make this the user's pkn, in place of one that was installed in another way."""
-    system.prepare_icon_process()  # or the login shortcuts would run the daemon with pythonw.exe
     tools, usual = find_uv_tools(os.environ), home_folder(None)
     try:
-        _call_desktop("--install")
-        for home in windows.find_login_homes(tools):
-            manager_of(home).install(daemon_command(home), errors_file(home))
+        for home in windows.find_login_homes(tools) - {usual}:
+            _call_desktop("--install", "--home", home)
+        _call_desktop("--install")  # last, so that the icon opens the usual home
         windows.set_on_path(_APP / "bin", present=True)
         _stop_daemons({usual, *windows.find_served_homes(tools)})
         windows.end_processes(tools)
@@ -111,10 +106,10 @@ def _start_daemon(home: Path) -> None:
 
 
 def _call_desktop(*words: str | Path) -> None:
-    _run(_OWN, "pkn_cli.desktop", *words, seconds=_STOP_SECONDS)
+    _run(_OWN, "pkn_cli.desktop", *words)
 
 
-def _run(program: Path, *words: str | Path, seconds: int | None = None) -> None:
+def _run(program: Path, *words: str | Path) -> None:
     print(*words)
     subprocess.run(
         [program / "python.exe", "-m", *words],
@@ -122,6 +117,5 @@ def _run(program: Path, *words: str | Path, seconds: int | None = None) -> None:
         stdout=subprocess.DEVNULL,
         stderr=sys.stderr,
         creationflags=subprocess.CREATE_NO_WINDOW,
-        timeout=seconds,
         check=True,
     )

@@ -36,7 +36,7 @@ def find_served_homes(programs: Sequence[Path]) -> set[Path]:
     """Return the homes whose daemons run from some installations."""
     homes = set()
     for process in _find_processes(programs):
-        with suppress(psutil.NoSuchProcess):
+        with suppress(psutil.Error):  # Windows denies access to a process that is ending
             home = home_folder(_home_option(process.cmdline()) or process.environ().get("PKN_HOME"))
             if daemon_process(home) == process.pid:
                 homes.add(home)
