@@ -53,6 +53,7 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         visit(anna, PEOPLE, "On one computer only")
         press(anna, "New link")
         press(anna, "Make a link")
+        anna.get_by_text("The invitation alone").click()
         press(anna, "Copy")
         link = anna.evaluate("navigator.clipboard.readText()")
         for guest in (bruno, chiara, dario):
