@@ -57,7 +57,7 @@ const mapped = (anchors: Anchor[], mapping: Mapping) =>
     .filter(({ from, to }) => from < to);
 
 const highlight = ({ id, from, to }: Anchor) =>
-  Decoration.inline(from, to, { nodeName: "mark", class: "anchor", "aria-details": id });
+  Decoration.inline(from, to, { nodeName: "mark", class: "anchor", "aria-details": id }, { id });
 
 export class Anchors {
   /** Called after the text, the caret or the highlights have changed. */
@@ -66,20 +66,17 @@ export class Anchors {
   /** The changes since the words that the daemon is searching. */
   private since: Mapping | null = null;
   private readonly key = new PluginKey<DecorationSet>("anchors");
-  private all: Anchor[] = [];
 
   readonly plugin = new Plugin<DecorationSet>({
     key: this.key,
     state: {
       init: () => {
-        [this.all, this.since] = [[], null];
+        this.since = null;
         return DecorationSet.empty;
       },
       apply: (tr, old) => {
         this.since?.appendMapping(tr.mapping);
-        if (!tr.docChanged && !tr.getMeta(this.key)) return old;
-        this.all = tr.getMeta(this.key) ?? mapped(this.all, tr.mapping);
-        return DecorationSet.create(tr.doc, this.all.map(highlight));
+        return tr.getMeta(this.key) ?? old.map(tr.mapping, tr.doc);
       },
     },
     props: { decorations: (state) => this.key.getState(state) },
@@ -90,14 +87,15 @@ export class Anchors {
     },
   });
 
-  has(id: string): boolean {
-    return this.all.some((one) => one.id === id);
+  private between(begin?: number, end?: number): Anchor[] {
+    const found = this.key.getState(this.view.state)?.find(begin, end) ?? [];
+    return found.map(({ spec, from, to }) => ({ id: spec.id, from, to }));
   }
 
   /** Name the shortest passage around the caret. */
   atCaret(): string | undefined {
     const { head } = this.view.state.selection;
-    const around = this.all.filter(({ from, to }) => from <= head && head <= to);
+    const around = this.between(head, head);
     return around.sort((one, other) => one.to - one.from - (other.to - other.from))[0]?.id;
   }
 
@@ -113,19 +111,27 @@ export class Anchors {
   }
 
   /** Highlight the passages of some threads. `find` is asked for those that have no highlight yet. */
-  async show(ids: string[], find: (words: string) => Promise<Record<string, Span>>): Promise<void> {
+  async show(
+    ids: string[],
+    find: (words: string, ids: string[]) => Promise<Record<string, Span>>,
+  ): Promise<void> {
     let added: Anchor[] = [];
-    if (!ids.every((id) => this.has(id))) {
+    const shown = new Set(this.between().map(({ id }) => id));
+    const missing = ids.filter((id) => !shown.has(id));
+    if (missing.length) {
       const [pieces, since] = [piecesOf(this.view.state.doc), new Mapping()];
       this.since = since;
       try {
-        const spans = Object.entries(await find(joined(pieces))).filter(([id]) => !this.has(id));
+        const spans = Object.entries(await find(joined(pieces), missing));
         if (this.since === since && spans.length) added = mapped(anchorsIn(pieces, spans), since);
       } finally {
         this.since = null;
       }
     }
-    const all = [...this.all, ...added].filter(({ id }) => ids.includes(id));
-    if (added.length || all.length !== this.all.length) redecorate(this.view, this.key, all);
+    if (this.view.isDestroyed) return;
+    const old = this.between();
+    const all = [...old, ...added].filter(({ id }) => ids.includes(id));
+    if (added.length || all.length !== old.length)
+      redecorate(this.view, this.key, DecorationSet.create(this.view.state.doc, all.map(highlight)));
   }
 }

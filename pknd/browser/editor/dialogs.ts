@@ -6,7 +6,7 @@ import type { EditorView } from "prosemirror-view";
 import { element, icon } from "./dom.ts";
 import type { Host } from "./host.ts";
 import { parse, schema } from "./markdown/index.ts";
-import { described, descriptionOf, widthOf } from "./pictures.ts";
+import { described, descriptionOf, embedLabel, widthOf } from "./pictures.ts";
 
 const { nodes, marks } = schema;
 const MOST_PAGES = 5;
@@ -174,12 +174,14 @@ const FORMS: Record<string, Form> = {
   },
   wiki_link: {
     title: "Link to a page",
-    fields: ({ target, label }) => [
-      ["Title of the page", target],
-      ["Words to show", label ?? ""],
+    fields: (attrs) => [
+      ["Title of the page", attrs.target],
+      ["Words to show", attrs.embed ? descriptionOf(attrs) : (attrs.label ?? "")],
     ],
-    attrs: ([target, label]) =>
-      inBrackets(target) ? { target: inBrackets(target), label: inBrackets(label) || null } : null,
+    attrs([target, words], old) {
+      const label = embedLabel(inBrackets(words), old.embed ? widthOf(old) : 0);
+      return inBrackets(target) ? { target: inBrackets(target), label } : null;
+    },
   },
   math: {
     title: "Formula",

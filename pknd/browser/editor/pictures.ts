@@ -14,13 +14,15 @@ const LEAST_PX = 32;
 const FULL_PX = 704;
 const STEP_PX = 64;
 
-const sizedWords = ({ alt, label }: Attrs): string => alt ?? (label ? `|${label}` : "");
+/** In `![[pond.png|200]]` the width stands alone. */
+const sizedWords = ({ alt, label }: Attrs): string =>
+  alt ?? (SIZE.exec(`|${label}`)?.index === 0 ? `|${label}` : (label ?? ""));
 export const widthOf = (attrs: Attrs) => Number(SIZE.exec(sizedWords(attrs))?.[1] ?? 0);
 export const descriptionOf = (attrs: Attrs) => sizedWords(attrs).replace(SIZE, "");
 
-/** In `![[pond.png|200]]` the width takes the place of the description. */
-const takesWidth = ({ type, attrs }: Node) =>
-  type === schema.nodes.image || (attrs.embed && !descriptionOf(attrs));
+export const embedLabel = (words: string, width: number) => [words, width].filter(Boolean).join("|") || null;
+
+const takesWidth = ({ type, attrs }: Node) => type === schema.nodes.image || attrs.embed;
 
 /** Describe a picture. Every release shows a title as the caption, but not one word, nor words with a width. */
 export function described(words: string, width: number): Attrs {
@@ -32,7 +34,7 @@ export function described(words: string, width: number): Attrs {
 export function withWidth(node: Node, width: number): Node {
   const { type, attrs } = node;
   if (!takesWidth(node)) return node;
-  if (attrs.embed) return type.create({ ...attrs, label: width ? `${width}` : null });
+  if (attrs.embed) return type.create({ ...attrs, label: embedLabel(descriptionOf(attrs), width) });
   const { alt, title } = described(descriptionOf(attrs), width);
   return type.create({ ...attrs, alt, title: attrs.title ?? (title?.includes(" ") ? title : null) });
 }

@@ -37,6 +37,10 @@ Wax it **three** times. The room must be warm before you start.
 
 Seal the bag.
 """
+HOLD_DRAFTS = """() => {
+    const usual = fetch;
+    window.fetch = (to, ...rest) => (to === "/drafts/save" ? new Promise(() => {}) : usual(to, ...rest));
+}"""
 
 
 def press(page: Page, name: str) -> None:
@@ -86,6 +90,68 @@ def test_threads_stay_beside_a_draft_and_never_quote_it(chromium: Browser, tmp_p
         settle()
         seen = carlo.pkn("show", item)
         assert (seen["versions"], "Twenty degrees." in str(seen), "unripe" in str(seen)) == (1, True, False)
+
+
+def test_own_comments_change_in_place_and_never_reach_new_readers(chromium: Browser, tmp_path: Path) -> None:
+    with running(anna := InsideNode("Anna", tmp_path)):
+        item = anna.publish(TEXT, "--to", "private")
+        first = anna.pkn("comment", item, "Which bag?", "--quote", "the bag")["id"]
+        with tab(chromium, anna, f"items/{item}/edit") as page:
+            thread, marks = page.locator(f"#thread-{first}"), visual(page).locator("mark.anchor")
+            edit = thread.locator("summary", has_text="Edit").first
+            edit.click()
+            thread.get_by_label("The new wording").fill("Which sack?")
+            edit.click()
+            anna.pkn("comment", first, "The blue one.")
+            anna.pkn("comment", item, "Who?", "--quote", "Two people")
+            expect(marks).to_have_count(2)
+            edit.click()
+            press(page, "Change it")
+            expect(thread.locator(".said")).to_have_text(["Which sack?", "The blue one."])
+            thread.locator("summary", has_text="Delete").last.click()
+            press(page, "Delete for everyone")
+            expect(thread.locator(".said")).to_have_text(["Which sack?"])
+
+            select(page, "Two people")
+            page.keyboard.press("Backspace")
+            expect(marks).to_have_text(["the bag"])
+            page.keyboard.press("Control+z")
+            expect(marks).to_have_text(["Two people", "the bag"])
+
+            # The editor has not yet heard of the new readers. It would open anew, and say so.
+            expect(page.get_by_text("Saving…")).to_be_hidden()
+            page.evaluate(HOLD_DRAFTS)
+            anna.pkn("edit", item, "--to", "public", "--yes")
+            select(page, "must be warm")
+            press(page, "Comment")
+            page.keyboard.type("For my eyes.")
+            press(page, "Send")
+            expect(page.get_by_role("dialog")).to_contain_text("other readers now")
+            expect(page.get_by_label("Your comment")).to_have_value("For my eyes.")
+        assert "my eyes" not in str(anna.pkn("show", item))
+
+
+def test_resizing_an_embedded_picture_changes_nothing_else(chromium: Browser, tmp_path: Path) -> None:
+    text = "# Pond\n\n*  __Odd__  list\n\n![[a.png|The pond]]\n\n| A |\n|---|\n| ![[a.png\\|Reeds]] |\n"
+    (notes := tmp_path / "notes").mkdir()
+    (notes / "a.png").write_bytes(photo("PNG", size=(64, 24)))
+    (notes / "pond.md").write_text(text, "utf-8", newline="\n")
+    with running(anna := InsideNode("Anna", tmp_path)):
+        anna.pkn("import", str(notes), "--to", "private", "--yes")
+        with tab(chromium, anna, f"items/{anna.pkn('show', 'Pond')['item']}/edit") as page:
+            for name in ("Reeds", "The pond"):
+                picture = page.get_by_alt_text(name)
+                expect(picture).to_have_js_property("naturalWidth", 64)
+                picture.click()
+                press(page, "Larger")
+            press(page, "Change")
+            page.get_by_label("Words to show").fill("A lake")
+            press(page, "Apply")
+            done(page)
+            for name in ("Reeds", "A lake"):
+                expect(page.get_by_alt_text(name, exact=True)).to_have_attribute("width", "128")
+        resized = text.replace("The pond", "A lake|128").replace("Reeds", "Reeds\\|128")
+        assert anna.pkn("show", "Pond")["text"] == resized
 
 
 def test_a_picture_keeps_its_size_and_caption_for_colleagues(chromium: Browser, tmp_path: Path) -> None:

@@ -166,8 +166,9 @@ def _wiki(
     if name.startswith("#"):
         return f'<a href="{target}">{shown.removeprefix("#")}</a>'
     if token.meta["embedded"]:
-        if size := _WIKI_SIZE.fullmatch(shown):
-            return f'<img src="{target}" alt="{html.escape(name)}" width="{size[1]}">'
+        words, _, last = shown.rpartition("|")
+        if size := _WIKI_SIZE.fullmatch(last):
+            return f'<img src="{target}" alt="{words or html.escape(name)}" width="{size[1]}">'
         return f'<img src="{target}" alt="{shown}">'
     return f'<a href="{target}">{shown}</a>'
 

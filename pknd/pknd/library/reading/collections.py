@@ -136,17 +136,17 @@ class Collections:
             return cached
         return await self._env.store.read(lambda db: [level(db, one) for one in requests])
 
-    async def tree(self, request: TreeRequest) -> Tree:
+    async def tree(self, request: TreeRequest, *, is_whole: bool = True) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth.
 
-        The user's own tree includes items they created in circles. The web interface shows those only under
-        the circle.
+        With `is_whole`, the user's own tree includes items they created in circles. The web interface shows
+        those only under the circle.
         """
         top = checked_folder(request.folder)
         above = len(names_in(top))
 
         def work(db: sqlite3.Connection) -> Tree:
-            reader = self._reader(db, request, is_whole=True)
+            reader = self._reader(db, request, is_whole=is_whole)
             counts, totals = reader.counts(top), Counter[str]()
             if not counts and top != TOP:
                 raise no_folder(top)

@@ -85,6 +85,7 @@ def _written(link: FoundLink, text: str, address: str, title: str) -> tuple[int,
         name, _, shown = text[begin:end].replace("\\|", "|").partition("|")
         bar = "\\|" if is_cell else "|"
         _, hash_mark, part = name.partition("#")
+        shown = shown.replace("|", bar)
         return begin, end, f"{unquote(address).removesuffix(_NOTE)}{hash_mark}{part}{bar}{shown or name}"
     if link.form is LinkForm.ID:
         if text[begin - 1 : begin] == "<" and text[end : end + 1] == ">":

@@ -58,6 +58,7 @@ def test_tables_tasks_code_and_formulas_are_rendered() -> None:
             '"200" loading="lazy"><figcaption>The <em>new</em> oven</figcaption>',
         ),
         *((f"![{name}](smoke.png)", "></p>") for name in ("smoke", "IMG_0042", "Untitled")),
+        ("![[smoke.png|Thin smoke|200]]", 'alt="Thin smoke" width="200"'),
         ("![[smoke.png|200]]", 'alt="smoke.png" width="200"'),
         ("| a |\n|--:|\n| 1 |", '<td align="right">'),
         ("## The sums", 'id="text-the-sums"'),

@@ -30,9 +30,16 @@ async def _item(request: web.Request) -> ItemDetail:
     return await items.show(request.match_info["item"], fetch=False, timeout_s=0, page=1)
 
 
+def _has_other_readers(request: web.Request, item: ItemDetail) -> bool:
+    """A page gets a new id with new readers. The editor's forms keep the old one, so they are refused."""
+    return item.item != request.match_info["item"]
+
+
 async def _threads(request: web.Request) -> web.StreamResponse:
     """Render the open threads. Accepting a suggestion changes the text, so those stay on the page."""
     face, item = request.app[FACE], await _item(request)
+    if _has_other_readers(request, item):
+        return web.Response(content_type="text/html")
     near, beside = await face.speakers_of(item), dict[str, list[Said]]()
     shown = (await threads(face, item, near, None)).shown
     for said in shown:
@@ -52,16 +59,15 @@ async def _threads(request: web.Request) -> web.StreamResponse:
 
 
 async def _passages(request: web.Request) -> web.StreamResponse:
-    """Find the threads' passages in a draft's words. The offsets count no white space."""
-    words, item = field(await request.app[FACE].form(request), "words"), await _item(request)
+    """Find some threads' passages in a draft's words. The offsets count no white space."""
+    fields, item = await request.app[FACE].form(request), await _item(request)
+    wanted = set(field(fields, "threads").split())
+    quotes = {f"thread-{comment.id}": comment.quote for comment in item.comments if comment.quote}
 
     def find() -> dict[str, Span]:
-        text = Passages(words)
-        return {
-            f"thread-{comment.id}": text.without_spaces(span)
-            for comment in item.comments
-            if comment.quote and not comment.resolved and (span := text.find(in_record(comment.quote)))
-        }
+        text = Passages(field(fields, "words"))
+        spans = {name: text.find(in_record(quotes[name])) for name in wanted & quotes.keys()}
+        return {name: text.without_spaces(span) for name, span in spans.items() if span}
 
     return web.json_response(await asyncio.to_thread(find))
 
@@ -79,4 +85,5 @@ async def _quotable(request: web.Request) -> web.StreamResponse:
         if error.code not in (ErrorCode.CONFLICT, ErrorCode.BAD_REQUEST):
             raise
         return web.json_response({"base": ""})
-    return web.json_response({"base": " ".join(item.shown)})
+    base = request.match_info["item"] if _has_other_readers(request, item) else " ".join(item.shown)
+    return web.json_response({"base": base})

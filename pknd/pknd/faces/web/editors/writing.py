@@ -46,7 +46,8 @@ async def _blank(request: web.Request) -> web.StreamResponse:
 async def _folders(request: web.Request) -> web.StreamResponse:
     """List the paths and labels of the folders that a text for some readers can go into."""
     collections, to = request.app[FACE].services.collections, request.query.get("to", "")
-    tree = await collections.tree(TreeRequest(to if to in collections.circle_names() else None, limit=1))
+    wanted = TreeRequest(to if to in collections.circle_names() else None, limit=1)
+    tree = await collections.tree(wanted, is_whole=False)
     labels = await collections.folder_labels([(to, folder.path) for folder in tree.folders])
     return web.json_response([(path[1:], label) for (_, path), label in labels.items()])
 

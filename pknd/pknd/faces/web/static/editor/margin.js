@@ -111,10 +111,13 @@ export class Margin {
       (one) => one.getBoundingClientRect().right > left,
     );
     contents.style.setProperty("--room", table ? `${this.edge(table, "top")}px` : "70vh");
+    // One search of the text serves all cards. A passage's first mark wins.
+    const marks = [...this.form.querySelectorAll("mark.anchor")].reverse();
+    const first = new Map(marks.map((mark) => [mark.getAttribute("aria-details"), mark]));
     const rows = cards
       .map((card) => ({
         card,
-        top: this.edge(this.marksOf(card)[0], "top"),
+        top: this.edge(first.get(card.id), "top"),
         height: card.offsetHeight + GAP_PX,
       }))
       .sort((one, other) => Number(!one.top) - Number(!other.top) || one.top - other.top);

@@ -26,6 +26,15 @@ function oneAtATime(/** @type {() => Promise<unknown>} */ work) {
   };
 }
 
+/** Deleting answers with a redirect, or with a view that names who may still have the comment. */
+async function outcome(/** @type {Response} */ answer) {
+  if (answer.headers.get("Content-Type")?.includes("json")) return answer.json();
+  if (!answer.ok && answer.type !== "opaqueredirect") return { message: UNSENT };
+  const view = new DOMParser().parseFromString(await answer.text(), "text/html");
+  const lines = [...view.querySelectorAll("main .text > p:not(.do)")];
+  return { saved: true, message: lines.map((line) => line.textContent).join(" ") };
+}
+
 export class Threads {
   /** @type {WeakMap<Element, string>} Each card's HTML, as the daemon sent it. */
   sent = new WeakMap();
@@ -49,7 +58,9 @@ export class Threads {
     form.querySelector("[data-comment]")?.addEventListener("click", () => this.begin());
     // An undo or a paste may bring a passage back.
     for (const type of ["input", "switched"]) form.addEventListener(type, this.highlight);
-    document.addEventListener("pkn:changed", this.load);
+    for (const type of ["pkn:changed", "visibilitychange"]) document.addEventListener(type, this.load);
+    // A thread waits for news while one of its comments is being changed.
+    margin.list.addEventListener("toggle", this.load, true);
     pulse.addEventListener("back", this.load);
     addEventListener("beforeunload", (event) => {
       if (typedIn(margin.list).length || typedIn(dialog).length) event.preventDefault();
@@ -58,6 +69,7 @@ export class Threads {
   }
 
   async fetchCards() {
+    if (document.hidden) return;
     const answer = await fetch(`${this.address}threads`);
     if (!answer.ok) return;
     const fresh = element("template", { innerHTML: await answer.text() }).content;
@@ -66,7 +78,8 @@ export class Threads {
     for (const card of [...fresh.children]) {
       for (const link of card.querySelectorAll("a")) link.target = "_blank";
       const [old, html] = [document.getElementById(card.id), card.innerHTML];
-      if (old && (this.sent.get(old) === html || old.querySelector("details[open]"))) continue;
+      if (old && this.sent.get(old) === html) continue;
+      if (old && (old.querySelector("details[open]") || typedIn(part(old, ".talk")).length)) continue;
       // A half-written reply keeps its words and its caret.
       if (old) for (const name of [":scope > p", ".talk"]) part(old, name).replaceWith(part(card, name));
       else this.margin.add(card);
@@ -82,7 +95,9 @@ export class Threads {
       .flatMap((card) => (card.querySelector(".quoted:not(:has([data-gone]))") ? card.id : []));
     await this.margin
       .editor()
-      ?.anchors.show(ids, (words) => ask(this.form, `${this.address}passages`, { words }));
+      ?.anchors.show(ids, (words, missing) =>
+        ask(this.form, `${this.address}passages`, { words, threads: missing.join(" ") }),
+      );
   }
 
   selected() {
@@ -103,14 +118,17 @@ export class Threads {
   async begin() {
     const { dialog, asking } = this;
     const words = this.selected();
+    this.latest = words;
     // The writer may type at once, and sending waits for the answer.
     const fill = (base = "", isKnown = false) => {
+      if (words !== this.latest) return;
       for (const [name, value] of Object.entries({ ...words, base }))
         asking.elements[name].value = base && value;
       part(dialog, "q").textContent = base && words.quote;
       part(dialog, "[data-unquoted]").hidden = !isKnown || Boolean(base);
     };
     fill();
+    this.say(asking, "");
     dialog.show();
     asking.elements.text.focus({ preventScroll: true });
     if (!words.quote) return;
@@ -134,14 +152,13 @@ export class Threads {
     await this.checked;
     const body = new FormData(form, event.submitter);
     const headers = { Accept: "application/json" };
-    // Deleting answers with a redirect to the page.
     const { saved, message } = await fetch(form.action, { method: "POST", body, headers, redirect: "manual" })
-      .then((answer) => (answer.type === "opaqueredirect" ? { saved: true, message: "" } : answer.json()))
+      .then(outcome)
       .catch(() => ({ message: UNSENT }));
     form.ariaBusy = null;
     this.say(form, saved ? "" : message);
     if (!saved) return;
-    this.margin.attachments.say(message);
+    if (message) this.margin.attachments.say(message);
     form.reset();
     form.closest("details")?.removeAttribute("open");
     if (form === this.asking || body.has("mark"))
