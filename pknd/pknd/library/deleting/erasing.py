@@ -16,15 +16,13 @@ from pkn_protocol.pages.erasures import next_level, plan_drops
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
-from pkn_protocol.records.places import Placement, read_placement
 from pknd.library.deleting.plans import Act, Erasure, erase_item
-from pknd.library.editing.placing import place_draft
+from pknd.library.editing.placing import trash_draft
 from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.drops import is_level_proven
-from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -95,8 +93,5 @@ def _drafts(
     if plan.trashes or (state.is_trashed and new is not None):
         gone = {*(one.id for one in plan.dropped), *(() if new is None else new.replaces)}
         heads = (*(() if new is None else (new.id,)), *(one for one in state.heads if one not in gone))
-        # It stays with the folder that it was trashed with.
-        before = get(db, Cid(state.trash.id)) if state.is_trashed else None
-        was = read_placement(before.record) if before else Placement()
-        drafts.append(place_draft(db, state, Placement(trash=heads, below=was.below, batch=was.batch)))
+        drafts.append(trash_draft(db, state, heads))
     return drafts

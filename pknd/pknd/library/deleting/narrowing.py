@@ -6,9 +6,11 @@ import asyncio
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.library.editing.copies import new_item_draft, stored, with_ids
+from pknd.library.editing.placing import trash_draft
 from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
@@ -16,7 +18,8 @@ from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
 
@@ -30,17 +33,23 @@ async def narrow(store: Store, publisher: Publisher, attachment: Attachment, aud
     draft = await asyncio.to_thread(new_item_draft, store, attachment.held, audience, people)
     [made] = await publisher.publish([replace(draft, links=attachment.item.links, is_attached=True)])
     for note in attachment.notes:
-        await publisher.publish(await asyncio.to_thread(_relinked, store, note, old, made.record.id, people))
+        state = await store.read(partial(state_of, item=note.record.item_id))
+        drafts = await asyncio.to_thread(_relinked, store, state, old, made.record.id, people)
+        if await publisher.publish(drafts) and state.is_trashed:
+            # The new version has taken it out of the trash.
+            heads = (await store.read(partial(state_of, item=state.item))).heads
+            trashing = await store.read(partial(trash_draft, state=state, heads=tuple(heads)))
+            await publisher.write([], records=await publisher.sign([trashing]))
 
 
-def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:
+def _relinked(store: Store, note: ItemState, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:
     """Draft the versions of a note that link to the attachment `new` instead of `old`."""
-    cid = note.record.item_id
+    cid = note.item
     found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
     drafts = []
     for held in found:
         record, item = held.record, held.record.body
-        if not (held.head and record.author == people.me and isinstance(item, Item)):
+        if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
         captured = with_ids(stored(store, held, people), {old: new})
         targets = store.read_now(

@@ -5,8 +5,10 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.places import KIND, Placement, placement_fields
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
 from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 
 
@@ -24,3 +26,10 @@ def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) 
         expires=None if head is None else head.record.expires,
         after=state.position.time if placement.trash is None else state.trash.time,
     )
+
+
+def trash_draft(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> RecordDraft:
+    """Draft the trashing of new heads. An item stays with the folder that it was trashed with."""
+    before = get(db, Cid(state.trash.id)) if state.is_trashed else None
+    was = read_placement(before.record) if before else Placement()
+    return place_draft(db, state, Placement(trash=heads, below=was.below, batch=was.batch))

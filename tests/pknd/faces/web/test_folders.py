@@ -16,6 +16,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.records.ids import cid_text
 from pknd.storage.store.records.folder_names import readable_name
 from tests.support.authoring import seen
 from tests.support.folders import imported, items, write
@@ -24,6 +25,7 @@ from tests.support.live import editor
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import Browser, browser_of, part_of
 from tests.support.settling import settle
+from tests.support.sharing import rows
 from tests.support.wiki import change, wiki
 
 HR = "circle=aero&path=/hr"
@@ -254,3 +256,21 @@ async def test_only_tools_that_nobody_wants_stay_out_of_a_team(tmp_path: Path) -
         for pages, held in ((True, 6), (False, 8), (True, 8)):
             report = await imported(ann, book, audience="aero", pages=pages)
             assert len(await items(ann)) == held and not report["gone"]
+
+
+@pytest.mark.slow
+async def test_a_note_in_the_trash_keeps_a_picture_that_gets_fewer_readers(tmp_path: Path) -> None:
+    (notes := tmp_path / "notes").mkdir()
+    Image.new("RGB", (4, 4)).save(notes / "map.png")
+    (notes / "tour.md").write_text("# Tour\n\n![](map.png)\n")
+    async with (ann := Inside("Ann", tmp_path)).running() as daemon, browser_of(daemon) as browser:
+        await imported(ann, notes, audience="public")
+        [tour] = rows(ann, "SELECT item FROM item_state WHERE NOT attached")
+        [public] = rows(ann, "SELECT item FROM item_state WHERE attached")
+        diary = await add(ann, f"Diary\n\n![](pkn:{cid_text(public[0])})", kind=Kind.NOTE, to="private")
+        await trash(browser, "path=/hr")
+        await daemon.library.items.retract(cid_text(tour[0]))
+        assert "Diary" not in await titles(ann, None)
+        await restore(browser)
+        [picture] = re.findall(r"pkn:(\w+)", (await seen(daemon, diary)).text or "")
+        assert (await seen(daemon, picture)).audience == "private"
