@@ -95,7 +95,9 @@ class _Story:
     ) -> _Story:
         item = self.records[0].id if self.records else None
         replaces, time = tuple(self.records[number].id for number in named), TIME + len(self.records)
-        self.records.append(_signed(person, kind, body, self.audience, time=time, item=item, replaces=replaces, extra=extra))
+        self.records.append(
+            _signed(person, kind, body, self.audience, time=time, item=item, replaces=replaces, extra=extra)
+        )
         return self
 
 

@@ -35,7 +35,9 @@ def test_a_browser_that_was_allowed_earlier_goes_on(whole_chromium: Browser, tmp
         visit.page.goto(urljoin(visit.page.url, "/inbox"))
         expect(visit.page.get_by_text("This browser tells you")).to_be_visible()
         anna.publish("# Plan\n\n@Bruno books it.")
-        wait_for("the notification", lambda: visit.page.title() and raised == ["Anna mentioned you in Plan"])
+        wait_for(
+            "the notification", lambda: bool(visit.page.title()) and raised == ["Anna mentioned you in Plan"]
+        )
         visit.page.get_by_role("button", name="Turn off notifications").click()
         expect(visit.page.get_by_role("button", name="Turn on notifications")).to_be_visible()
         visit.close()
@@ -79,7 +81,7 @@ def test_eight_tabs_count_live_and_notify_once(whole_chromium: Browser, tmp_path
         for tab in tabs:
             expect(tab).to_have_title("(1) Inbox – pkn", timeout=WAIT_MS)
         tabs[0].close()
-        wait_for("the notification", lambda: page.title() and len(raised) == 2)
+        wait_for("the notification", lambda: bool(page.title()) and len(raised) == 2)
         assert "Anna mentioned you in The wind tunnel" in bruno.run("news", "--peek").stdout
         page.get_by_role("region", name="For you").get_by_role("link", name="The wind tunnel").click()
         expect(tabs[1]).to_have_title("Inbox – pkn", timeout=WAIT_MS)

@@ -35,7 +35,8 @@ from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
-from pknd.storage.store.records.lookup import LINKING, VISIBLE, Filter
+from pknd.storage.store.records.links import LINKING
+from pknd.storage.store.records.lookup import VISIBLE, Filter
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
