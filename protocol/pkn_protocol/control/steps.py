@@ -112,6 +112,9 @@ class NoticeCode(Enum):
     ARRIVED_AFTER_LOSS = auto()
     READERS_AS_BEFORE = auto()
     READERS_OF_SOURCES = auto()
+    ONLY_DATES = auto()
+    CONTENT_NOT_HERE = auto()
+    TEAMS_MAY_LACK = auto()
 
     def marks(self, *texts: object) -> bool:
         """Tell whether any of these is a notice with this code."""

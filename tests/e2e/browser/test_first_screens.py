@@ -79,6 +79,8 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
             page.set_input_files("main [type=file]", proof)
             press(page, "Check it")
             sees(page, verdict)
+            if "intact" in verdict:
+                sees(page, "who is with you in Büro Süd")
             checked = anna.run("verify", str(proof))
             assert verdict in checked.stdout + checked.stderr
             proof.write_bytes(proof.read_bytes().replace(b"a mask", b"a hood"))
@@ -119,7 +121,7 @@ def test_a_backup_returns_and_the_lost_computer_is_removed(chromium: Browser, tm
         press(page, "A backup")
         page.wait_for_load_state()
         page.set_input_files("[type=file]", backup)
-        page.get_by_label("lost or still in use").check()
+        expect(page.get_by_label("Another computer")).to_be_checked()
         for typed, answer in ((words + "xx", "Word 24"), (words, "2 pages of yours")):
             page.get_by_label("24 recovery words").fill(typed)
             press(page, "Restore")
@@ -139,7 +141,7 @@ def test_a_backup_returns_and_the_lost_computer_is_removed(chromium: Browser, tm
         wait_for("the private note", lambda: second.titles("soup") == ["Nettle soup"])
 
         page.goto(urljoin(page.url, "/devices"))
-        page.get_by_role("row", name="Not met yet").get_by_role("link").click()
+        page.get_by_role("row", name="Not seen online").get_by_role("link").click()
         press(page, "See what stays")
         sees(page, "Give the day")
         page.get_by_label("last have it").fill("2020-01-01T09:00")

@@ -72,8 +72,9 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             browser = Browser(session, address)
             assert "Bruno" not in (await browser.get("/write"))[1]
             assert 'href="/review"' in (await browser.get(enter + secret))[1]
-            assert "you trust Bruno" in (await browser.get("/write"))[1]
+            assert "may be out of date" in (await browser.get("/write"))[1]
             _, page = await browser.get("/review")
+            assert "Bruno" in page and "new pages are for" in page and "default_audience" not in page
             assert "Diary.md</code> to public" in page and "Leek.md" not in page
             _, page = await browser.send("/review/private", file=str(notes / "Diary.md"))
             assert "Diary.md" not in page

@@ -33,6 +33,7 @@ async def test_only_a_whole_backup_with_its_words_and_a_yes_replaces_a_home(tmp_
         words, bens_words = (node.pkn("identity", "recovery-words")["words"] for node in (ada, ben))
         ada.pkn("backup", str(file))
         ada.stop()
+        (ben.home / "words-shown").unlink()
         data, entrance = file.read_bytes(), ben.pkn("web")["url"]
         async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
             browser = Browser(session, entrance.partition("/enter/")[0])
@@ -50,7 +51,9 @@ async def test_only_a_whole_backup_with_its_words_and_a_yes_replaces_a_home(tmp_
             assert "Tick the box" in await restore(browser, secret=words)
             assert ben.titles("soup") == ["Leek soup"]
 
-            assert "Your backup is restored" in await restore(browser, secret=words, sure="yes")
+            assert "Your backup is restored" in await restore(browser, secret=words, sure="yes", new_key="")
+            assert "Write down your" not in (await browser.get("/machine"))[1]
+        assert len(ben.pkn("device", "list")["devices"]) == 1
         assert ben.titles("soup") == ["Nettle soup"] and ben.pkn("identity")["name"] == "Ada"
         assert len(list(ben.home.glob("before-restore-*/pkn.db"))) == 1
         assert not list(ben.home.glob("*/backup")), "the upload is deleted"

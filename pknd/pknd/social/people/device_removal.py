@@ -193,13 +193,22 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
             code=NoticeCode.NO_TIME_OF_LOSS,
         )
     elif plan.cutoff.received != plan.cutoff.time:
-        yield "only dates decide here, and a thief can date records back: look through what stays"
+        yield Notice(
+            "only dates decide here, and a thief can date records back: look through what stays",
+            code=NoticeCode.ONLY_DATES,
+        )
     elif plan.late:
         yield Notice(
             f"{plan.late} dated before the loss arrived after it; --by-date keeps them",
             code=NoticeCode.ARRIVED_AFTER_LOSS,
         )
     if plan.without_content:
-        yield f"this computer lacks the content of {plan.without_content} of its pages: fetch it first"
+        yield Notice(
+            f"this computer lacks the content of {plan.without_content} of its pages: fetch it first",
+            code=NoticeCode.CONTENT_NOT_HERE,
+        )
     if recovered:
-        yield "friends delete what it wrote and this computer lacks: check that all your teams are back"
+        yield Notice(
+            "friends delete what it wrote and this computer lacks: check that all your teams are back",
+            code=NoticeCode.TEAMS_MAY_LACK,
+        )

@@ -33,6 +33,10 @@ class Devices:
     async def devices(self) -> OwnDevices:
         return OwnDevices(await self._env.store.read(self._listed))
 
+    async def keep_name(self) -> None:
+        """Store this device's name, so that a backup knows it on another host."""
+        await self._env.store.write(lambda db: name_if_unnamed(db, self._env.keys.device))
+
     async def rename_device(self, ref: str, name: str) -> OwnDevice:
         """Give a device another name.
 

@@ -342,7 +342,7 @@ async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browse
     await join(another_machine(anna), anna, found[1])
     path = f"/devices/{anna.env.keys.device.hex()}/name"
     _, page = await browser.send(path, name="<b>desk")
-    assert "&lt;b&gt;desk" in page and "Not met yet" in page
+    assert "&lt;b&gt;desk" in page and "Not seen online" in page
     assert (await browser.send(path, name=" "))[0] == 422
     await anna.daemon.library.identity.remove_author_secret()
     assert "24 recovery words" in (await browser.get("/devices"))[1]

@@ -81,7 +81,7 @@ async def test_start_at_login_and_nightly_backups(
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert "this system has no systemctl" in (await browser.send("/machine/login", login="on"))[1]
+    assert "After a restart, open pkn by its icon" in (await browser.send("/machine/login", login="on"))[1]
     (tmp_path / "systemctl").write_text("#!/bin/sh\n", "utf-8")
     (tmp_path / "systemctl").chmod(0o755)
     assert "Do not start at login" in (await browser.send("/machine/login", login="on"))[1]

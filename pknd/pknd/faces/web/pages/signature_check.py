@@ -6,12 +6,13 @@ import asyncio
 
 from aiohttp import web
 
+from pkn_protocol.control.people import Trust
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, READ, tally
 from pkn_protocol.sign_offs.file_kinds import START_BYTES, is_proof, is_table
 from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, Proven, check_proof
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.large_files import sent_file
-from pknd.faces.web.face import FACE
+from pknd.faces.web.face import FACE, Face
 
 _SHOWN_BYTES = 2 * 1024 * 1024
 """Of a signed text. A longer one would stall the tab."""
@@ -25,7 +26,8 @@ async def _show(request: web.Request) -> web.StreamResponse:
     face, trouble, result = request.app[FACE], None, {}
     if request.method == "POST":
         try:
-            result = _shown(await _check(request))
+            proven = await _check(request)
+            result = _shown(proven) | {"exporter": await _known_person(face, proven.file.exporter)}
         except DomainError as error:
             trouble = error
     return face.render(
@@ -55,6 +57,19 @@ async def _check(request: web.Request) -> Proven:
         raise DomainError(
             "bad-signatures", f"the check failed at {error}", "ask for the file again"
         ) from None
+
+
+async def _known_person(face: Face, key: str) -> str | None:
+    """Name the user, a friend or a colleague by their key, whatever name the file gives."""
+    near = await face.speakers()
+    if (person := near[key]) is None or person.trust is Trust.BLOCKED:
+        return None
+    if person.trust is Trust.SELF:
+        return "you"
+    name = person.petname or person.member_name or near.called(person)
+    if person.circles:
+        return f"“{name}”, who is with you in {', '.join(person.circles)}"
+    return f"“{name}”, whom you trust" if person.trust is Trust.TRUSTED else None
 
 
 def _shown(proven: Proven) -> dict[str, object]:

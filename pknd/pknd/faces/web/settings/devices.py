@@ -18,10 +18,28 @@ from pknd.social.people.devices import find_device
 
 _FIELDS = ("fate", "since", "by_date", "force", "as_of", "words", "back")
 _WARNINGS = {
-    NoticeCode.NO_TIME_OF_LOSS: "If somebody else may have used it, go back and say when it was lost",
-    NoticeCode.ARRIVED_AFTER_LOSS: "Some changes are dated earlier but arrived later. Go back to keep them",
+    NoticeCode.NO_TIME_OF_LOSS: (
+        "Could somebody else have used it?",
+        "Then go back and say when it was lost.",
+    ),
+    NoticeCode.ARRIVED_AFTER_LOSS: (
+        "Some changes are dated earlier but arrived later",
+        "Go back to keep them.",
+    ),
+    NoticeCode.ONLY_DATES: (
+        "Look through the changes that stay",
+        "A thief could have given a change an earlier date. Undo any that is not yours.",
+    ),
+    NoticeCode.CONTENT_NOT_HERE: (
+        "Some of its pages have not fully arrived",
+        "Open them here first, while a colleague is online.",
+    ),
+    NoticeCode.TEAMS_MAY_LACK: (
+        "Check that all your teams are back",
+        "Changes from that computer that have not arrived here are deleted for your colleagues too.",
+    ),
 }
-"""In place of those that name a flag."""
+"""A heading and its advice, in place of the command's sentence."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -112,5 +130,5 @@ def _removal(typed: Mapping[str, str]) -> RemoveDeviceRequest:
     )
 
 
-def _reworded(warning: str) -> str:
-    return next((words for code, words in _WARNINGS.items() if code.marks(warning)), warning)
+def _reworded(warning: str) -> tuple[str, str]:
+    return next((words for code, words in _WARNINGS.items() if code.marks(warning)), (warning, ""))

@@ -7,8 +7,12 @@ import sys
 from typing import Literal
 
 from pkn_protocol.control.errors import ErrorCode
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.programs import output_of
+
+_NOT_INSTALLED = "this computer does not let pkn start at login. After a restart, open pkn by its icon"
+_NOT_REMOVED = "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
 
 
 async def run_service(home: str, act: Literal["show", "install", "remove"]) -> bool:
@@ -25,7 +29,8 @@ async def run_service(home: str, act: Literal["show", "install", "remove"]) -> b
     except ValueError:
         said = {"error": {"message": "the command gave no answer"}}
     if "error" in said:
-        raise DomainError(ErrorCode.CONFLICT, f"start at login is not available: {said['error']['message']}")
+        log.event("login.refused", act=act, reason=said["error"]["message"])
+        raise DomainError(ErrorCode.CONFLICT, _NOT_REMOVED if act == "remove" else _NOT_INSTALLED)
     return bool(said["installed"])
 
 

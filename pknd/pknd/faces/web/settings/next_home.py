@@ -12,6 +12,7 @@ import shutil
 import sqlite3
 import tempfile
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
@@ -30,8 +31,8 @@ from pknd.storage.backup.placement import SCRATCH_PREFIX, has_next, mark_as_next
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import joining_seed, keep_joining_seed, recover_keys
-from pknd.storage.keys.words import RECOVERY_WORDS, seed_of_words
+from pknd.storage.keys.secrets import joining_seed, keep_joining_seed, known_author, recover_keys
+from pknd.storage.keys.words import RECOVERY_WORDS, note_words_shown, seed_of_words
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORED, WEB_SECRET
 from pknd.storage.store.store import Store
 
@@ -159,7 +160,12 @@ class NextHome:
                 self._note_progress(0, 0, "starting")
                 runner.run(_try_out(home, admit_browser))
             self._note_progress(0, 0, "starting")
+            author = known_author(home.keys)
             mark_as_next(env.home, home.folder, now=env.now())
+            # Words that were typed are on paper. A passphrase or an invitation does not show that.
+            with suppress(DomainError):
+                if Ed25519Key.from_seed(seed_of_words(wanted.secret)).public == author:
+                    note_words_shown(env.home)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
 
@@ -215,7 +221,7 @@ NEXT_HOME = web.AppKey("next_home", NextHome)
 def _owner_seed(secret: str, backup: Header) -> bytes:
     """Read the words that a new key needs, before the long unpacking."""
     if len(secret.split()) <= RECOVERY_WORDS // 2:
-        hint = "type them, or clear the box about another computer"
+        hint = "type them, or choose “This same computer” if no other has your pkn"
         raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
     seed = seed_of_words(secret)
     if Ed25519Key.from_seed(seed).public != backup.author:

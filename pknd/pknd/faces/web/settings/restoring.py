@@ -80,7 +80,8 @@ async def _cancel(request: web.Request) -> web.StreamResponse:
 async def _begin(request: web.Request) -> web.StreamResponse:
     face, way = request.app[FACE], request.match_info["way"]
     fields = await face.form(request)
-    wanted = Wanted(way, field(fields, "secret")[:_MOST_SECRET], "new_key" in fields, await _is_used(face))
+    new_key = bool(field(fields, "new_key"))
+    wanted = Wanted(way, field(fields, "secret")[:_MOST_SECRET], new_key, await _is_used(face))
     if wanted.replaces and field(fields, "sure") != "yes":
         question = DomainError(ErrorCode.UNCONFIRMED, "pkn is in use here", "tick the box to replace it")
         return await _form(request, way, wanted, question)

@@ -21,7 +21,13 @@ def routes() -> list[web.RouteDef]:
 
 async def _show(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    return face.render(request, "review.html", review=await face.services.review.review())
+    return face.render(
+        request,
+        "review.html",
+        review=await face.services.review.review(),
+        devices={one.id: one for one in (await face.services.devices.devices()).devices},
+        values={one.key: one.value for one in (await face.services.config.settings()).settings},
+    )
 
 
 async def _resume(request: web.Request) -> web.StreamResponse:

@@ -122,6 +122,7 @@ async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str
     if "name" in typed:
         # Before the rest, because a team lists people by the name that they have when they join.
         await face.services.config.set("name", typed["name"])
+        await face.services.devices.keep_name()
     if way == "notes":
         return "/write?to=private", []
     if way == "team":
