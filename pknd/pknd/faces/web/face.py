@@ -240,6 +240,7 @@ class Face:
             "circle_names": services.collections.circle_names,
             "notifications": services.notifications,
             "left_teams": self.left_teams,
+            "may_remark": lambda item: not item.moved_to and item.audience not in self.left_teams(),
             "only_in_teams": self.only_in_teams,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
