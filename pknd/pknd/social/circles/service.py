@@ -121,12 +121,13 @@ class NamedCircles(SectionCommands, Participation):
             return members.add(db, env, view, people, request)
 
         await self.change_members(circle, work)
+        names = self._people.view.listed(people)
         if request.past:
-            said = ["they can read what is in the team already"]
+            said = [f"{names} can read what is in the team already"]
         elif is_rename:
             said = []
         else:
-            said = ["they read what comes from now on; --past gives them what is there already, too"]
+            said = [f"{names} can read what comes from now on; --past gives them what is there already, too"]
         readers = readers_of(self._people.view.circles.get(circle.id)).intersection(people) - circle.people
         if readers:
             said.append(f"{self._people.view.listed(readers)} can only read and comment, as before")
@@ -140,7 +141,7 @@ class NamedCircles(SectionCommands, Participation):
         circle = find_own_circle(view, ref)
         people = await self.named_people(request, blocked=not membership(circle).removes_blocked)
         said = [
-            "they get nothing new, and keep what they have",
+            f"you removed {view.listed(people)}; they get nothing new, and keep what they have",
             *_fate_of_work(view, circle, people, request),
         ]
         others = circle.people.difference(people, [view.me])
