@@ -141,7 +141,8 @@ class NamedCircles(SectionCommands, Participation):
         circle = find_own_circle(view, ref)
         people = await self.named_people(request, blocked=not membership(circle).removes_blocked)
         said = [
-            f"you removed {view.listed(people)}; they get nothing new, and keep what they have",
+            f"{view.listed(people)} {'is' if len(people) == 1 else 'are'} out of {circle.name};"
+            " they get nothing new, and keep what they have",
             *_fate_of_work(view, circle, people, request),
         ]
         others = circle.people.difference(people, [view.me])

@@ -29,8 +29,11 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
                 await browser.send("/circles/role", **form, role="reader")
             _, page = await browser.send("/circles/remove", **form, strict="no")
             assert ("their earlier pages stay" if has_log else "they wrote until now stays") in page
+            assert "Chiara is out of aero" in page
         await settle()
         async with browser_of(chiara.daemon) as browser:
+            _, page = await browser.get(f"/items/{rota}")
+            assert not any(f'{rota}/{form}"' in page for form in ("comments", "verdict", "rating", "tags"))
             for address in ("/circle?name=aero", "/circle/people?name=aero"):
                 assert ("Anna" if has_log else "An admin") + " removed you" in (await browser.get(address))[1]
             for address in (f"/items/{rota}", "/folder?circle=aero&path=/", "/trash?circle=aero"):
