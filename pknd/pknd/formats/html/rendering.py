@@ -84,6 +84,9 @@ def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     if any(token.level >= _MOST_NESTING - 1 for token in tokens):
         return as_written(text, tasks)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
+    # A README often has a line of links or badges above its title.
+    if [one.tag for one in tokens[at : at + 4 : 3]] == ["p", "h1"]:
+        at += 3
     if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
         heading = tokens[at + 1]
         said = (heading.content, plain_inline(heading.content))

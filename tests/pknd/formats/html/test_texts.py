@@ -89,6 +89,7 @@ def test_prices_are_no_formulas() -> None:
 
 
 def test_a_heading_that_repeats_the_title_is_shown_once() -> None:
+    assert "Rules" not in shown("[Read online](https://a.example)\n\n# Rules\n\nBe kind.", "Rules")
     assert "<h1" not in shown("---\ntags: [a]\n---\n# Nest  boxes\n\nOpening 28 mm.", "Nest boxes")
     assert "<h1" in shown("# Another heading", "Nest boxes")
 
