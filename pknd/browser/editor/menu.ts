@@ -36,6 +36,9 @@ export class Menu {
         this.list.contains(event.target as Node) ? event.preventDefault() : this.dismiss();
       document.addEventListener("mousedown", pressed, { signal, capture: true });
       view.dom.addEventListener("blur", () => this.dismiss(), { signal });
+      const follow = () =>
+        this.list.isConnected && place(this.list, view.coordsAtPos(view.state.selection.from), "below");
+      addEventListener("resize", follow, { signal });
       return {
         update: ({ state }, before) => {
           if (state.doc !== before.doc && isRemote(state)) return;

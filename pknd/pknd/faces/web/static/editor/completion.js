@@ -105,6 +105,7 @@ async function offer({ target: field, isComposing }) {
 
 document.addEventListener("input", offer);
 document.addEventListener("compositionend", offer);
+addEventListener("resize", () => open && placeAt(open.field, open.now.start));
 document.addEventListener("focusout", close);
 document.addEventListener("mousedown", (event) => (popup.contains(event.target) ? event.preventDefault() : close()));
 document.addEventListener("keydown", (event) => {

@@ -1,5 +1,5 @@
 // The choice of readers for a new text. It folds up, and its button and the one that publishes name the readers.
-import { part } from "./tools.js";
+import { element, part } from "./tools.js";
 
 export function readers(/** @type {HTMLFormElement} */ form) {
   const choice = form.querySelector("#readers");
@@ -9,7 +9,12 @@ export function readers(/** @type {HTMLFormElement} */ form) {
     choice.open ||= !chosen;
     if (!(chosen instanceof HTMLElement)) return;
     part(choice, "[data-readers]").textContent = chosen.dataset.says ?? "";
-    part(document, "[data-publish]").textContent = chosen.dataset.does ?? "";
+    // A narrow bar has room for the verb alone. The choice above the text names the readers.
+    const [verb, textContent = ""] = (chosen.dataset.does ?? "").split(/( for .*)/);
+    part(document, "[data-publish]").replaceChildren(
+      verb,
+      element("span", { className: "whom", textContent }),
+    );
   };
   choice.open = false;
   choice.classList.add("more");

@@ -56,7 +56,7 @@ onView((signal) => {
     },
     { signal },
   );
-  addEventListener("scroll", place, { passive: true, signal });
+  for (const type of ["scroll", "resize"]) addEventListener(type, place, { passive: true, signal });
   // A press would end the selection before the click arrives.
   offer.addEventListener("mousedown", (event) => event.preventDefault());
   offer.querySelector("[name=comment]")?.addEventListener("click", () => {
