@@ -80,6 +80,8 @@ def _told(line: NewsLine) -> str:
         return f"{for_what}: {who} {'changed' if line.changed else 'published'}"
     if line.mention:
         return f"{who} mentioned you " + ("in" if count == 1 else f"{count:,} times,")
+    if line.new_folder and count == 1:
+        return f"{who} made the folder"
     if line.watched and count > 1 and not line.remark:
         return f"{who} wrote or changed {count:,} items,"
     if line.reason is NewsReason.PUBLISHED and line.changed:

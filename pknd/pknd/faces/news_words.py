@@ -37,4 +37,6 @@ def _act(line: NewsLine) -> str:
         return "changed"
     if line.reason is NewsReason.CUTTING:
         return "made a copy:"
+    if line.new_folder:
+        return "made the folder"
     return "asks" if line.item.kind == "question" else "wrote"

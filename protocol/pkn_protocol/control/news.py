@@ -109,6 +109,7 @@ class NewsLine:
     One line stands for all its unread edits. For a text, `since` is the number of the version before them.
 
     `mention_line` is the line that names the user in a page or a long comment, as it reads now.
+    `new_folder`: the item is the empty front page with which a folder begins.
     """
 
     reason: NewsReason
@@ -132,6 +133,7 @@ class NewsLine:
     watched: bool = False
     since: int | None = None
     mention_line: str = ""
+    new_folder: bool = False
 
     @property
     def event_words(self) -> tuple[str, str]:

@@ -67,6 +67,7 @@ from pknd.storage.store.news.unread import (
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.places import is_blank_front
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import count_versions, distinct_versions
@@ -419,6 +420,9 @@ def _line(
         watched=one.is_watched,
         since=_since(db, held, one.since),
         mention_line=mention_line,
+        new_folder=reason is NewsReason.PUBLISHED
+        and not (event or one.piece.changed)
+        and is_blank_front(db, state.item),
     )
     if event:
         who = one.piece.author

@@ -37,6 +37,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.lookup import VISIBLE, Filter
+from pknd.storage.store.records.places import BLANK_FRONT_NAME, is_blank_front
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
@@ -60,6 +61,7 @@ class TrashPlan(NamedTuple):
     going: list[ItemState]
     left: list[UnmovedItem]
     linking: list[str]
+    pages: int
     files: int
     signed: int
     marked: int
@@ -97,9 +99,8 @@ class Folders:
             if one.path.casefold() == path.casefold() or one.label.casefold() == name.casefold():
                 message = f"the folder “{one.label}” has this name already"
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
-        # Every release takes a file of this name for the front page.
         kind = ItemKind.PAGE if circle else ItemKind.NOTE
-        front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name="README.md")
+        front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME)
         await self._publisher.publish([Draft(front, tree, path=path)])
         # An earlier folder at this path may have left its title.
         await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
@@ -195,6 +196,7 @@ class Folders:
             list(going.values()),
             left,
             sorted(linking.values()),
+            pages=sum(one.kind != "file" and not is_blank_front(db, one.item) for one in going.values()),
             files=sum(one.kind == "file" for one in going.values()),
             signed=sum(bool(sign_offs_on(db, item)) for item in going),
             marked=sum(
@@ -214,16 +216,16 @@ class Folders:
         return found
 
     def _described(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
-        view, states = self._publisher.people, [state_of(db, item) for item in reversed(items[-_MOST_NAMED:])]
-        first = states[0]
+        view, first = self._publisher.people, state_of(db, items[-1])
+        pages = [item for item in reversed(items) if not is_blank_front(db, item)]
         folder = batch_folder(db, first)
         return TrashedFolder(
             key,
             first.circle and audience_label(view, first.circle),
             folder.path,
             folder.label,
-            len(items),
-            [(cid_text(one.item), one.wording.title) for one in states],
+            len(pages),
+            [(cid_text(item), state_of(db, item).wording.title) for item in pages[:_MOST_NAMED]],
             first.trash.time,
             trasher(first, view),
         )

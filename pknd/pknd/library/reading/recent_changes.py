@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get, get_row
-from pknd.storage.store.records.places import IS_IMPORTED
+from pknd.storage.store.records.places import BLANK_FRONT_NAME, IS_IMPORTED, is_blank_front
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import outside_of
 
@@ -47,6 +47,8 @@ class Change(NamedTuple):
     excerpt: str
     batched: int = 0
     """The number of items, if it stands for a batch. `title` is then that of a trashed folder."""
+    blank_fronts: int = 0
+    """So many of its items stand for folders, and are no pages."""
 
 
 class Changes(NamedTuple):
@@ -120,6 +122,11 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
         return None
     record, state = held.record, state_of(db, held.record.item_id)
     act = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
+    fronts = db.execute(
+        "SELECT one.item FROM item_state AS last JOIN item_state AS one"
+        " ON one.circle IS last.circle AND one.batch = last.batch WHERE last.item = ? AND one.name = ?",
+        (state.item, BLANK_FRONT_NAME),
+    ).fetchall()
     return Change(
         cid_text(state.item),
         batch_folder(db, state).label if state.is_trashed else "",
@@ -131,6 +138,7 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
         is_moved=False,
         excerpt="",
         batched=count,
+        blank_fronts=sum(is_blank_front(db, item) for (item,) in fronts),
     )
 
 
@@ -195,6 +203,7 @@ def _told(
         acts[0].time,
         bool(moves),
         excerpt_here(db, lead) if lead else "",
+        blank_fronts=int(is_blank_front(db, state.item)),
     )
 
 

@@ -97,6 +97,21 @@ async def test_a_folder_is_made_trashed_and_restored_in_each_kind_of_tree(tmp_pa
 
 
 @pytest.mark.slow
+async def test_a_new_folder_is_no_page(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
+        await ann.daemon.library.collections.folders.make("aero", "/", "hr")
+        await settle()
+        assert "made the folder" in (await browser.get("/"))[1]
+        assert await changes(browser) == ["hr New Ann made the folder"]
+        assert "An empty folder" in (await browser.get(f"/folder/trash?{HR}"))[1]
+        await add(ann, "Pay")
+        assert ">1 page<" in (await browser.get(f"/folder/trash?{HR}"))[1]
+        await trash(browser)
+        assert "Show 1 page<" in (await browser.get("/trash"))[1]
+        assert (await changes(browser))[0].endswith("You moved 1 page to the trash")
+
+
+@pytest.mark.slow
 async def test_a_writer_trashes_only_what_they_saw_and_may_move(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
         leave, pay, old = [await add(ann, text) for text in ("Leave\n\nTen days.", "Pay", "Old")]

@@ -9,7 +9,6 @@ from contextlib import aclosing
 from aiohttp import web
 from cachetools import LRUCache
 
-from pkn_protocol.amounts import count
 from pkn_protocol.control.collections import TreeRequest, UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import Progress
@@ -34,7 +33,7 @@ class _Run:
         self, heading: str, outcome: str, folder: TreeRequest, total: int, left: Sequence[UnmovedItem] = ()
     ) -> None:
         self.heading, self.outcome, self.folder = heading, outcome, folder
-        self.progress, self.moved, self.left = Progress(0, total), total, list(left)
+        self.progress, self.left = Progress(0, total), list(left)
 
     async def follow(self, steps: AsyncGenerator[Progress | UnmovedItem, None]) -> None:
         async with aclosing(steps):
@@ -42,7 +41,6 @@ class _Run:
                 if isinstance(step, Progress):
                     self.progress = step
                 else:
-                    self.moved -= 1
                     self.left.append(step)
 
 
@@ -112,7 +110,7 @@ async def _trash(request: web.Request) -> web.StreamResponse:
         )
     label, wanted = tree.folder.label, folder_request(request.query, await face.speakers())
     run = _Run(
-        f"Moving {label} to the trash", f"of “{label}” went to the trash", wanted, len(plan.going), plan.left
+        f"Moving {label} to the trash", f"“{label}” went to the trash", wanted, len(plan.going), plan.left
     )
     return _begin(request, run, folders.trash(plan))
 
@@ -122,7 +120,7 @@ async def _restore(request: web.Request) -> web.StreamResponse:
     folders = face.services.collections.folders
     found, items = await folders.find_trashed(field(await face.form(request), "key"))
     wanted = folder_request({"circle": found.circle or "", "path": found.path}, await face.speakers())
-    run = _Run(f"Restoring {found.label}", "came back from the trash", wanted, len(items))
+    run = _Run(f"Restoring {found.label}", f"“{found.label}” came back from the trash", wanted, len(items))
     return _begin(request, run, folders.restore(items))
 
 
@@ -149,4 +147,8 @@ async def _progress(request: web.Request) -> web.StreamResponse:
     _, address = await first_folder(
         face, await face.speakers(), run.folder, *reversed(trail(run.folder.folder))
     )
-    return face.saved(request, address, [f"{count(run.moved, 'page')} {run.outcome}", *left_behind(run.left)])
+    return face.saved(
+        request,
+        address,
+        [f"{'not all of' if run.left else 'the folder'} {run.outcome}", *left_behind(run.left)],
+    )

@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import Held, get, get_row
 from pknd.storage.store.records.states import packed, state_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -25,6 +25,8 @@ FRONT = "\x01"
 """Beginning of the `position` of a text that may be a front page. Its `position_of` follows later."""
 RANKED, UNRANKED = "\x02", "\x03"
 FRONT_NAMES = ("readme", "index", "_index", "home")
+BLANK_FRONT_NAME = "README.md"
+"""Every release takes a file of this name for the front page."""
 _ORDERED_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
@@ -165,6 +167,17 @@ def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
     """Count a circle's items, without attachments."""
     query = "SELECT count(*) FROM item_state WHERE circle = ? AND live AND NOT attached"
     return int(db.execute(query, (circle,)).fetchone()[0])
+
+
+def is_blank_front(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item is the empty front page that holds a new folder open. Users see no page in it."""
+    row = db.execute(
+        "SELECT record FROM item_state WHERE item = ? AND name = ? AND folder <> ?",
+        (item, BLANK_FRONT_NAME, TOP),
+    ).fetchone()
+    if row is None or (held := get_row(db, row[0])) is None or not isinstance(body := held.record.body, Item):
+        return False
+    return body.payload is not None and body.payload.size <= 1
 
 
 def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
