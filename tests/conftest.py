@@ -34,18 +34,20 @@ pytest.register_assert_rewrite(*_HELPERS - set(sys.modules))
 
 # `make test` draws the same examples each time, so that its answer is about the change alone; `make
 # test-long` explores, with new ones each time and many more.
+# These depend on the load, and on the constants of the modules that earlier tests have imported.
+_BY_CHANCE = [HealthCheck.too_slow, HealthCheck.data_too_large]
 settings.register_profile(
     "pkn",
     deadline=None,
     derandomize=True,
-    suppress_health_check=[HealthCheck.too_slow],
+    suppress_health_check=_BY_CHANCE,
     max_examples=30,
 )
 settings.register_profile(
     "explore",
     deadline=None,
     print_blob=True,
-    suppress_health_check=[HealthCheck.too_slow],
+    suppress_health_check=_BY_CHANCE,
     max_examples=600,
 )
 settings.load_profile("pkn")
