@@ -32,10 +32,10 @@ _DEFERRED_FILE = re.compile(rb"^pytestmark = (?:.*|\[\s+pytest\.)mark\.(?:slow|l
 _HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}
 pytest.register_assert_rewrite(*_HELPERS - set(sys.modules))
 
-# `make test` draws the same examples each time, so that its answer is about the change alone; `make
-# test-long` explores, with new ones each time and many more.
 # These depend on the load, and on the constants of the modules that earlier tests have imported.
 _BY_CHANCE = [HealthCheck.too_slow, HealthCheck.data_too_large]
+# `make test` draws the same examples each time, so that its answer is about the change alone; `make
+# test-long` explores, with new ones each time and many more.
 settings.register_profile(
     "pkn",
     deadline=None,
