@@ -83,7 +83,7 @@ def shows_nothing(page, *addresses):
 
 def pair(page):
     page.get_by_role("button", name="Pair").tap()
-    page.get_by_role("link", name="Gliders").wait_for()
+    page.get_by_role("link", name="Gliders").first.wait_for()
 
 
 def work(phone):

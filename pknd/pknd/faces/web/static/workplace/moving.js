@@ -1,5 +1,5 @@
 // Move a page or folder within its tree, by dragging or by keys. A key is a page's id, or a path that ends in "/".
-import { folderOf, unfold } from "./tree.js";
+import { folderOf, isMoving, unfold } from "./tree.js";
 import { onView } from "./view.js";
 
 /** @typedef {"before" | "after" | "into"} Side */
@@ -13,7 +13,6 @@ onView(() => {
 });
 let toastTimer = 0;
 let unfoldTimer = 0;
-let isMoving = false;
 /** @type {HTMLElement | null} */
 let dragged = null;
 /** @type {HTMLElement | null} */
@@ -64,8 +63,8 @@ async function refresh(address) {
  * @param {HTMLElement} target
  */
 async function move(row, side, target) {
-  if (isMoving) return;
-  isMoving = true;
+  if (isMoving()) return;
+  document.documentElement.setAttribute("data-moving", "");
   const [key, tree] = [keyOf(row), treeOf(row)];
   const query = new URLSearchParams(tree);
   query.set(isFolder(row) ? "path" : "item", key);
@@ -89,7 +88,7 @@ async function move(row, side, target) {
   } catch {
     say("pkn gave no answer. Load this page again to see whether it has moved.");
   } finally {
-    isMoving = false;
+    document.documentElement.removeAttribute("data-moving");
   }
 }
 

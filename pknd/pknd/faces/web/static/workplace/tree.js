@@ -5,6 +5,8 @@ import { onView } from "./view.js";
 const BUSY_MS = 1000;
 const scroller = document.querySelector("#places")?.parentElement;
 
+export const isMoving = () => document.documentElement.hasAttribute("data-moving");
+
 /**
  * Find the arrow and the contents of a row, if it is a folder.
  * @param {Element} row
@@ -119,8 +121,8 @@ async function renew() {
   const fresh = sidebar.querySelector("#places");
   if (!fresh || mine !== asked || !old.isConnected) return;
   document.querySelector(".sync")?.replaceChildren(...(sidebar.querySelector(".sync")?.childNodes ?? []));
-  // A click or a drag would lose its row.
-  if (old.querySelector(":active, [data-drop], [data-dragged]")) setTimeout(renew, BUSY_MS);
+  // A click or a drag would lose its row. A move ends by replacing the tree, and would undo what is done in this one.
+  if (isMoving() || old.querySelector(":active, [data-drop], [data-dragged]")) setTimeout(renew, BUSY_MS);
   else replacePlaces(old, fresh);
 }
 document.addEventListener("pkn:view", () => asked++);
