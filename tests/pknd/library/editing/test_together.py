@@ -186,10 +186,12 @@ async def test_a_friend_goes_on_from_waiting_edits_and_learns_no_other_friend(tm
             read = (await seen(ben.daemon, page.id)).for_editor()
             text = (read.text or "").replace(old, new)
             await ben.daemon.library.items.edit(page.id, EditRequest(text=text, shown=read.shown))
-        ann.offset = YEAR_MS
-        async with ann.running():
-            await ann.daemon.library.items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool")))
-            ann.offset = 0
+    ann.offset = YEAR_MS
+    # Ben is away meanwhile. A clock that is corrected during a connection is noticed only a minute later.
+    async with ann.running():
+        await ann.daemon.library.items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool")))
+        ann.offset = 0
+        async with ben.running():
             await meet(ann, ben)
             await has_states(ben.daemon, page.id, *["accepted"] * 3)
             shown = await seen(ann.daemon, page.id)
