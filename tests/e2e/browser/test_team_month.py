@@ -69,6 +69,11 @@ def start_team(anna: Page, *colleagues: Page) -> None:
     for page in colleagues:
         page.get_by_label("Were you invited?").fill(link)
         press(page, "Join")
+    settle()
+    for page in colleagues:
+        # An empty home loads itself again when the first pages arrive, and would cross the next visit.
+        expect(page.locator("#first")).to_have_count(0)
+        page.wait_for_load_state()
     visit(colleagues[0], AERO, "up to 50 euros", "Pay the cleaner.")
 
 
