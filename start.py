@@ -33,6 +33,7 @@ BUILT = "pknd/faces/web/static/built"
 SETUP_KEY = r"Software\Microsoft\Windows\CurrentVersion\Uninstall\pkn"
 OLDEST_UV_ON_WINDOWS = (0, 12, 4)
 """With an older one, each login opens a console."""
+UNCHANGED = "pkn was not installed, and nothing has changed. The lines above say why."
 
 
 class Failed(Exception):
@@ -67,18 +68,16 @@ class Installation:
             print(f"{self._python}: {error.strerror}", file=sys.stderr)
             return False
 
-    def running_options(self) -> list[str] | None:
-        """Return what `pkn up` needs to listen as the running daemon does; None if none runs."""
+    def stop_daemon(self) -> list[str] | None:
+        """Stop the daemon of any installation. Return its options for `pkn up`; None if none ran."""
         try:
-            status = _output(self._python, "-P", "-m", "pkn_cli", "status", "--json")
-        except (OSError, subprocess.CalledProcessError):
-            return None
-        try:
-            given = json.loads(Path(json.loads(status)["home"], "last-start.json").read_text("utf-8"))
-        except (OSError, ValueError):
-            return []
-        listen = ["--listen", given["listen"]] if "listen" in given else []
-        return [*listen, "--no-mdns"] if given.get("mdns") == "false" else listen
+            said = subprocess.check_output([self._python, "-P", "-m", "pkn_cli.desktop", "--options"])
+        except (OSError, subprocess.CalledProcessError) as error:
+            raise Failed(f"{error}\n{UNCHANGED}") from None
+        if not self.run("pkn_cli.desktop", "--stop"):
+            raise Failed(UNCHANGED)
+        options: list[str] | None = json.loads(said)
+        return options
 
 
 def main() -> None:
@@ -113,9 +112,9 @@ def main() -> None:
         # A trial fills uv's cache, and meets most faults while the old daemon still runs.
         print("Fetching the libraries. The first time, this takes some minutes.", flush=True)
         trial = Installation(work / "tools", work / "commands")
-        options = pkn.running_options()
-        if not (trial.install(requirement) and trial.run("pkn_cli.desktop", "--stop")):
-            raise Failed("pkn was not installed, and nothing has changed. The lines above say why.")
+        if not trial.install(requirement):
+            raise Failed(UNCHANGED)
+        options = trial.stop_daemon()
         print("Installing pkn.", flush=True)
         try:
             is_up = _replace(pkn, previous, requirement, words, options)
@@ -179,7 +178,7 @@ def _replace(
             _move(pkn.folder, previous)
         # --force: the old installation's commands are still there.
         if not pkn.install(requirement, "--compile-bytecode", *(["--force"] if is_update else [])):
-            raise Failed("pkn was not installed, and nothing has changed. The lines above say why.")
+            raise Failed(UNCHANGED)
     except BaseException:
         if previous.exists() and not pkn.receipt.exists():
             _move(previous, pkn.folder)
@@ -242,10 +241,7 @@ def _uv(*words: str, **variables: str) -> bool:
 
 
 def _ask_uv(*words: str) -> str:
-    return _output(os.environ["UV"], "--color=never", *words)
-
-
-def _output(*command: str | Path) -> str:
+    command = [os.environ["UV"], "--color=never", *words]
     return subprocess.check_output(command, stderr=subprocess.DEVNULL, encoding="utf-8").strip()
 
 

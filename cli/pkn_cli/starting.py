@@ -59,20 +59,15 @@ def start_daemon(
     Raises:
         Failure: it ended (with its own message), or did not answer in time.
     """
-    progress = ""
     with StatusLine(doing, enabled=not app.json) as line, _launched(app.home, options, words) as run:
-        deadline = time.monotonic() + START_SECONDS  # noqa: TID251
-        while time.monotonic() < deadline:  # noqa: TID251
+        for progress in _polls(app.home):
             ended = run.poll()
             if (status := _status(app)) is not None:
                 # The loser of two starts may still be loading when the winner answers.
                 return status, ended is None and run.pid in (None, status["pid"])
             if ended is not None and ended != HOME_IN_USE:
                 raise _failed(run.errors, ended, str(app.home / "pknd.log"))
-            if (latest := _read_upgrade(app.home)) != progress:
-                progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
-                line.update(f"upgrading your home: {progress}" if progress else doing)
-            time.sleep(_PAUSE_SECONDS)
+            line.update(f"upgrading your home: {progress}" if progress else doing)
         if ended == HOME_IN_USE:
             raise _failed(run.errors, ended, str(app.home / "pknd.log"))
     raise Failure(
@@ -144,6 +139,18 @@ def _status(app: App) -> JsonObject | None:
 def _launched(home: Path, options: Sequence[str], words: str = "") -> AbstractContextManager[_Run]:
     service = None if options or words else installed(home)
     return _by_service(home, service) if service else _directly(home, options, words)
+
+
+def _polls(home: Path) -> Iterator[str]:
+    """Yield the progress of an upgrade after each pause, until it has not changed for `START_SECONDS`."""
+    progress, deadline = "", time.monotonic() + START_SECONDS  # noqa: TID251
+    while True:
+        yield progress
+        time.sleep(_PAUSE_SECONDS)
+        if (latest := _read_upgrade(home)) != progress:
+            progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
+        elif time.monotonic() > deadline:  # noqa: TID251
+            return
 
 
 def _read_upgrade(home: Path) -> str:
@@ -258,21 +265,14 @@ def stop_patiently(app: App) -> None:
     Raises:
         Failure: it hangs.
     """
-    progress, deadline = "", time.monotonic() + START_SECONDS  # noqa: TID251
-    while True:
+    for _ in _polls(app.home):
         try:
             stop_daemon(app)
             return
         except Failure as failure:
             if not isinstance(failure, Starting) and failure.code not in ("busy", "cut-off"):
                 raise
-        if (latest := _read_upgrade(app.home)) != progress:
-            progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
-        elif time.monotonic() > deadline:  # noqa: TID251
-            raise Failure(
-                "timed-out", "pkn is busy, and did not stop", "try again later, or restart your computer"
-            )
-        time.sleep(_PAUSE_SECONDS)
+    raise Failure("timed-out", "pkn is busy, and did not stop", "try again later, or restart your computer")
 
 
 def wait_for_end(pid: int) -> bool:

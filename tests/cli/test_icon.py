@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import socket
 import subprocess
 import sys
@@ -11,9 +12,9 @@ from playwright.sync_api import expect
 
 from pkn_cli import starting
 from pkn_cli.context import App
-from pkn_cli.desktop.installing import stop
+from pkn_cli.desktop.installing import options, stop
 from pkn_cli.failures import Failure
-from pkn_protocol.control.status import CLOSE_BROWSER, UPGRADE_FILE
+from pkn_protocol.control.status import CLOSE_BROWSER, SET_SETTING, UPGRADE_FILE, SettingRequest
 from tests.support.chromium import chromium
 from tests.support.harness import wait_for
 from tests.support.icon import Account, follow, pages
@@ -124,6 +125,21 @@ def test_without_a_browser_the_desktop_shows_the_reason(account, click, desktop)
     wait_for("a notification", desktop.count)
     [(_, text)] = desktop.shown()
     assert "pkn did not start" in text and "config.toml" in text
+
+
+@pytest.mark.slow
+def test_an_update_keeps_the_options_that_no_later_setting_has_replaced(account, capsys):
+    def printed():
+        options(app)
+        return json.loads(capsys.readouterr().out)
+
+    app = App(str(account.home))
+    assert printed() is None
+    starting.ensure_daemon(app, ["--name", "Anna", "--listen", "127.0.0.1:0", "--log-level", "debug"], print)
+    capsys.readouterr()
+    assert printed() == ["--name", "Anna", "--listen", "127.0.0.1:0"]
+    app.client.call(SET_SETTING.of("listen"), SettingRequest("127.0.0.2:0"))
+    assert "--listen" not in printed()
 
 
 def test_an_update_gives_up_on_a_daemon_that_hangs(account, monkeypatch):

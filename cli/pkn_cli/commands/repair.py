@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from pathlib import Path
 
 import click
 
@@ -17,7 +15,8 @@ from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting
-from pkn_cli.offline import repair_offline, settings_offline
+from pkn_cli.last_start import last_options
+from pkn_cli.offline import repair_offline
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -124,30 +123,6 @@ def _ask(problem: str | None) -> None:
             status=Exit.WRONG_USAGE,
         )
     confirm(f"{what[:1].upper()}{what[1:]}. Stop pknd and repair it?", otherwise="nothing was changed")
-
-
-def last_options(app: App) -> list[str]:
-    """Return the options of the daemon's last start, so that it listens at the same address."""
-    try:
-        given = json.loads((app.home / "last-start.json").read_text("utf-8"))
-    except (OSError, ValueError):
-        return []
-    if _is_newer(app.home / "config.toml", app.home / "last-start.json"):
-        # A later `pkn config set` replaced these options.
-        given = {key: value for key, value in given.items() if key not in _settings(app)}
-    known = {"name": "--name", "listen": "--listen", "log_level": "--log-level"}
-    chosen = [word for key, option in known.items() if given.get(key) for word in (option, str(given[key]))]
-    return [*chosen, "--no-mdns"] if given.get("mdns") == "false" else chosen
-
-
-def _is_newer(one: Path, other: Path) -> bool:
-    return one.exists() and one.stat().st_mtime_ns > other.stat().st_mtime_ns
-
-
-def _settings(app: App) -> set[str]:
-    """Return the names of the settings in the file."""
-    shown = settings_offline(app, "list")["settings"]
-    return {setting["key"] for setting in shown if setting["source"] == "file"}
 
 
 def _tell(app: App, found: JsonObject) -> None:

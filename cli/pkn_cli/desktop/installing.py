@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 
 from pkn_cli.context import App
+from pkn_cli.last_start import last_options
 from pkn_cli.service.manager import daemon_command, errors_file, installed
 from pkn_cli.starting import stop_patiently
+from pkn_client.process import daemon_process
 from pkn_system import system
 
 
@@ -19,6 +22,11 @@ def install(app: App) -> None:
     system.icon().install([sys.executable, "-P", "-m", "pkn_cli.desktop", *home])
     if service := installed(app.home):
         service.install(daemon_command(app.home), errors_file(app.home))
+
+
+def options(app: App) -> None:
+    """Print, as JSON, what `pkn up` needs to run as the daemon does now; null if none runs."""
+    print(json.dumps(last_options(app, for_up=True) if daemon_process(app.home) else None))
 
 
 def stop(app: App) -> None:

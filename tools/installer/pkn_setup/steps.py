@@ -11,8 +11,8 @@ from pathlib import Path
 
 assert sys.platform == "win32"
 
-from pkn_cli.commands.repair import last_options
 from pkn_cli.context import App
+from pkn_cli.last_start import last_options
 from pkn_client.process import daemon_process
 from pkn_system.home import home_folder
 from pknd.base.version import VERSION
@@ -97,10 +97,7 @@ def _read_stopped() -> list[Path]:
 
 
 def _start_daemon(home: Path) -> None:
-    options = last_options(App(str(home)))
-    if "--log-level" in options:  # only pknd has it
-        at = options.index("--log-level")
-        del options[at : at + 2]
+    options = last_options(App(str(home)), for_up=True)
     # With --web a home that has no name yet starts too, and with --json no browser opens.
     _run(_APP, "pkn_cli", "--home", home, "up", "--web", "--json", *options)
 

@@ -1,0 +1,36 @@
+"""The options with which a daemon runs again after a repair or an update."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from pkn_cli.context import App
+from pkn_cli.offline import settings_offline
+
+
+def last_options(app: App, *, for_up: bool = False) -> list[str]:
+    """Return the options of the daemon's last start, so that it listens at the same address.
+
+    They are for pknd, or `for_up`: for `pkn up`, which has no --log-level.
+    """
+    try:
+        given = json.loads((app.home / "last-start.json").read_text("utf-8"))
+    except (OSError, ValueError):
+        return []
+    if _is_newer(app.home / "config.toml", app.home / "last-start.json"):
+        # A later `pkn config set` replaced these options.
+        given = {key: value for key, value in given.items() if key not in _settings(app)}
+    known = {"name": "--name", "listen": "--listen"} | ({} if for_up else {"log_level": "--log-level"})
+    chosen = [word for key, option in known.items() if given.get(key) for word in (option, str(given[key]))]
+    return [*chosen, "--no-mdns"] if given.get("mdns") == "false" else chosen
+
+
+def _is_newer(one: Path, other: Path) -> bool:
+    return one.exists() and one.stat().st_mtime_ns > other.stat().st_mtime_ns
+
+
+def _settings(app: App) -> set[str]:
+    """Return the names of the settings in the file."""
+    shown = settings_offline(app, "list")["settings"]
+    return {setting["key"] for setting in shown if setting["source"] == "file"}
