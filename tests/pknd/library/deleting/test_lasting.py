@@ -116,6 +116,57 @@ async def test_an_edit_that_missed_an_erasure_is_hidden_and_becomes_a_draft(tmp_
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("more", "old", "new"),
+    [
+        ("The key is qqother8.\n", "Ask at", "Ring first.\n\nAsk at"),
+        ("", "qqsesame7.", "qqother8.\n\nRing first.\n\nIt was qqsesame7."),
+    ],
+    ids=["in a like line", "in their place"],
+)
+async def test_erasing_other_words_publishes_nothing_of_a_late_edit(tmp_path, more, old, new) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ann, text := f"{TEXT}\n{more}The end.\n")
+        async with unaware_of(erase_words(ann), people, ben):
+            await change(ben, item, old, new)
+        await erase_words(ann, "qqother8")
+        await settle()
+
+        cleaned = text.replace("qqsesame7", "[erased]").replace("qqother8", "[erased]")
+        assert [await text_of(person.daemon, item) for person in people] == [cleaned] * 2
+        assert not await has_secret(ann)
+        [draft] = await drafts(ben)
+        assert draft.text.count("Ring first.") == 1 and "qqsesame7" not in draft.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("also_missed", ["nothing", "words", "a version"])
+async def test_a_repeated_erasure_appends_a_late_edit_that_missed_no_other(tmp_path, also_missed) -> None:
+    async def erase():
+        if also_missed == "words":
+            await erase_words(ann, "qqother8")
+        await erase_words(ann)
+        if also_missed == "a version":
+            [version] = (await seen(ann.daemon, item)).heads
+            await change(ann, item, "Door: qqother8", "Knock.")
+            async for _ in ann.daemon.library.items.retract_all(RetractRequest((version,), others=True)):
+                pass
+
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ann, f"{TEXT}\nDoor: qqother8\n")
+        if also_missed == "nothing":
+            await erase_words(ann, "qqother8")
+        async with unaware_of(erase(), people, ben):
+            await change(ben, item, "Ask at", "Ring first.\n\nAsk at")
+        await erase_words(ann, "QQsesame7")
+
+        text = str(await text_of(ann.daemon, item))
+        assert "qq" not in text and ("Ring first." in text) == (also_missed == "nothing")
+
+
+@pytest.mark.slow
 async def test_no_screen_shows_a_late_version_or_quote(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
         ann, ben, cy = people
