@@ -12,7 +12,7 @@ from pkn_cli.offline import settings_offline
 def last_options(app: App, *, for_up: bool = False) -> list[str]:
     """Return the options of the daemon's last start, so that it listens at the same address.
 
-    They are for pknd, or `for_up`: for `pkn up`, which has no --log-level.
+    They are for pknd, unless `for_up`: `pkn up` has no --log-level, and its --name bypasses the service.
     """
     try:
         given = json.loads((app.home / "last-start.json").read_text("utf-8"))
@@ -21,7 +21,7 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
     if _is_newer(app.home / "config.toml", app.home / "last-start.json"):
         # A later `pkn config set` replaced these options.
         given = {key: value for key, value in given.items() if key not in _settings(app)}
-    known = {"name": "--name", "listen": "--listen"} | ({} if for_up else {"log_level": "--log-level"})
+    known = {"listen": "--listen"} | ({} if for_up else {"name": "--name", "log_level": "--log-level"})
     chosen = [word for key, option in known.items() if given.get(key) for word in (option, str(given[key]))]
     return [*chosen, "--no-mdns"] if given.get("mdns") == "false" else chosen
 

@@ -24,7 +24,6 @@ from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.settings import LAST_ERASURE
 from pknd.storage.store.sources.source_files import forget_sources
 
 
@@ -77,10 +76,7 @@ class Erasing:
         def finish(db: sqlite3.Connection) -> None:
             if along is not None:
                 along(db)
-            if cleaned is not None:
-                LAST_ERASURE.of(plan.state.item).put(db, [cleaned, plan.mark])
             if plan.is_whole:
-                LAST_ERASURE.of(plan.state.item).remove(db)
                 forget_sources(db, plan.state.item)
 
         await publisher.write(made, records=records, along=finish)

@@ -46,15 +46,12 @@ from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import records_of
-from pknd.storage.store.settings import LAST_ERASURE
+from pknd.storage.store.records.versions import level_of, records_of
 from pknd.storage.store.store import Store
 
 _MOST_NAMED = 20
 _QUOTED_CHARS = 120
 _READ_BYTES = 64 * 1024 * 1024
-_APPENDED = "its new lines are appended to the text"
-_NOT_APPENDED = "only its writer keeps its new lines, unless you first copy them from the history"
 
 
 @value_class
@@ -169,15 +166,11 @@ def _planned(
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
-    note = f"erases {described(db, dropped, view)}"
-    plan = Erasure(state, Act.CLEANED, dropped, mark=words.mark, notes=(note,))
-    going = {one.id: one for one in versions if one.id in state.late}
-    safe = _missed_only(db, state, words) if going and read_wording(db, files, state.wording) else ()
-    late = {cid: text for cid in safe if cid in going and (text := texts[cid])}
-    for cid in history_of(db, state).newest(going) if going else ():
-        fate = _APPENDED if cid in late else _NOT_APPENDED
-        note = f"an edit by {writers([going[cid]], view)} that missed an earlier erasure goes; {fate}"
-        plan = replace(plan, notes=(*plan.notes, note))
+    plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(db, dropped, view)}",))
+    late = _late_texts(db, files, state, words, {one.id: texts[one.id] for one in versions})
+    if not set(state.late).isdisjoint(one.id for one in versions):
+        fate = "its new lines are appended to the text" if late else "only its writer keeps its new lines"
+        plan = replace(plan, notes=(*plan.notes, f"an edit that missed an earlier erasure goes; {fate}"))
     if not current and not late:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
     beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}
@@ -192,20 +185,20 @@ def _planned(
     return Finding(replace(plan, version=version, notes=notes), problem)
 
 
-def _missed_only(db: sqlite3.Connection, state: ItemState, words: Words) -> list[Cid]:
-    """Select the late edits that missed only this machine's erasure of `words`. Others may have more secrets.
-
-    The texts cannot tell: two passwords leave the same gap.
-    """
-    if LAST_ERASURE.of(state.item).get(db) != [state.level, words.mark]:
-        return []
-    history, drops = history_of(db, state), drops_of(db, state.item, by_admins=True)
-    pasts = ((cid, history.upto([cid])) for cid in history.newest(state.late))
-    return [
-        cid
-        for cid, past in pasts
-        if {drop.cleaned for drop in drops if drop.about and drop.about not in past} == {state.level}
-    ]
+def _late_texts(
+    db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, texts: dict[Cid, str | None]
+) -> dict[Cid, str]:
+    """Select the late edits that missed only an erasure of these words. Others may have more secrets."""
+    if not state.late or (now := read_wording(db, files, state.wording)) is None:
+        return {}
+    levels = {drop.cleaned for drop in drops_of(db, state.item, by_admins=True) if drop.cleaned}
+    lines, found = set(now.text.split("\n")), {}
+    for cid in history_of(db, state).newest(state.late):
+        text, own_level = texts.get(cid) or "", level_of(db, state, [cid])
+        with_gaps = set(words.cleaned(text, now.media_type).split("\n")).difference(text.split("\n"))
+        if with_gaps & lines and [level for level in levels if level > own_level] == [state.level]:
+            found[cid] = text
+    return found
 
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:

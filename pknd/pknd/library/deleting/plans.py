@@ -99,8 +99,6 @@ class Erasure:
     about: Cid | None = None
     trashes: bool = False
     ended: str | None = None
-    mark: str = ""
-    """`Words.mark` of the words that it erases."""
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
 

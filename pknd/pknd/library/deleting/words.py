@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from hashlib import blake2b
 from itertools import chain
 from unicodedata import category, normalize
 
@@ -66,12 +65,6 @@ class Words:
         longest = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
         self._sign = re.compile("|".join(map(_WITHIN_WORD.join, longest)), re.IGNORECASE)
         """Quick test that spares most texts the stripping of their syntax."""
-
-    @property
-    def mark(self) -> str:
-        """A hash by which a later erasure knows the same words. It is short, so that many passwords fit."""
-        spelt = " ".join(normalize("NFC", self.typed).lower().split())
-        return blake2b(ascii((spelt, self.are_whole)).encode(), digest_size=2).hexdigest()
 
     def are_in(self, *texts: str | None) -> bool:
         return any(not hit.is_spared for text in texts if text for hit in self.hits(text))

@@ -105,7 +105,6 @@ CONFIRMED = Setting("confirmed:", BYTES)  # by a removal's change, empty: anothe
 FORGOTTEN = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
 STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in all circles
 REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: they refused the last changes
-LAST_ERASURE = Setting("last-erasure:", JSON)  # by item: the level and mark of the words last erased here
 
 # News and search
 NEWS_LOOKED = Setting("news-looked", DIGITS)  # when news were last marked as seen
