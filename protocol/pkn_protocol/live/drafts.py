@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.text.gaps import ANY_GAP, GAP
 from pkn_protocol.text.matching import LineMatcher, TooDifferent, lines_of
 from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
 
-GAP = "[erased]"
 _LEAST_CHARS = 4
 """No shorter words can be erased."""
 _AROUND_CHARS = 24
@@ -81,15 +80,6 @@ def eraser(
     return clean
 
 
-def without_appended(merged: str, start: str, present: str, survivor: str) -> str:
-    """Keep a late edit's new lines only in their places. A second erasure has appended them to `survivor`."""
-    lines = merged.split("\n")
-    counts = [Counter(one.split("\n")) for one in (start, present, survivor, merged)]
-    last = {line: at for at, line in enumerate(lines) if [one[line] for one in counts] == [0, 1, 1, 2]}
-    kept = [line for at, line in enumerate(lines) if last.get(line) != at or not _WORD.search(line)]
-    return merged if kept == lines else "\n".join(kept).rstrip("\n") + "\n"
-
-
 def cleaned_like(start: Content | None, present: Content, saved: Content) -> Content:
     """Take out of an open editor's text the words that were erased in its `saved` draft."""
     # The start explains its gaps first, or a line typed since could pass for the erased one.
@@ -113,14 +103,18 @@ def _in_gaps(before: str, present: str, after: str, least_words: int) -> Iterato
     changed = [line for line in old if line not in kept]
     # A version that this machine never got may have had a colleague's typing.
     typed = [line for line in lines_of(present) if line not in kept and line not in known]
-    parts = (line.split(GAP) for line in new if GAP in line and line not in known)
+    parts = (ANY_GAP.split(line) for line in new if line not in known)
     gaps = [(one[at], one[at + 1]) for one in parts for at in range(len(one) - 1)]
     for left, right in gaps[:_MOST_GAPS]:
         found = _between(left, right, changed)
         if not found and len(_WORD.findall(f"{left} {right}")) >= least_words:
             found = [one if right else one.split()[0] for one in _between(left, right, typed)]
         for one in found[:_MOST_GAPS]:
-            if len(one) >= _LEAST_CHARS and GAP not in one and not re.search(_pattern_of(one), after):
+            if (
+                len(one) >= _LEAST_CHARS
+                and not ANY_GAP.search(one)
+                and not re.search(_pattern_of(one), after)
+            ):
                 yield one
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.live.drafts import GAP, Content, cleaned_like, merge_draft, own_words, without_appended
+from pkn_protocol.live.drafts import Content, cleaned_like, merge_draft, own_words
+from pkn_protocol.text.gaps import ADDRESS_GAP, ESCAPED_GAP, GAP, ROUND_GAP
 
 
 @pytest.mark.parametrize("secret", ["hunter22", "p@s-w0!x", "Ida Li", "秘密の暗号"])
@@ -41,6 +42,16 @@ def test_a_secret_that_the_start_lacks_is_found_by_its_place(start: Content | No
     assert "hunter22" not in text and "mine" in text
 
 
+@pytest.mark.parametrize(
+    ("link", "gap"),
+    [("[it](https://a.example/?k={})", ADDRESS_GAP), ("[key {}](a.md)", ESCAPED_GAP), ("[[{}]]", ROUND_GAP)],
+)
+def test_a_secret_of_short_words_that_stood_in_a_link_leaves_a_draft(link: str, gap: str) -> None:
+    start, survivor = (Content(text=f"Open {link.format(one)} now.\n\nOne\n") for one in ("ab1-x9z", gap))
+    present = Content(text=f"{start.text}\nType ab1-x9z\n")
+    assert merge_draft(start, present, survivor, has_risen=True).text == f"{survivor.text}\nType {GAP}\n"
+
+
 def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
     start, present = Content(text="One\n"), Content(text="Call Berta\n\nOne\n")
     merged = merge_draft(start, present, Content(text=f"One\n\nCall {GAP}\n"), has_risen=True)
@@ -50,12 +61,6 @@ def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
 def test_an_open_editor_loses_only_the_words_erased_in_its_draft() -> None:
     start, present = Content(text="- Ida Li\n"), Content(text="- Ida Li\n- Buy milk\n")
     assert cleaned_like(start, present, Content(text=f"- {GAP}\n")).text == f"- {GAP}\n- Buy milk\n"
-
-
-def test_a_late_line_that_an_erasure_appended_stands_once() -> None:
-    texts = "One\n\nTwo\n", "One\nMine\n\nTwo\n", "One\n\nTwo\n\nMine\n"
-    start, present, survivor = (Content(text=one) for one in texts)
-    assert without_appended(merge_draft(start, present, survivor, has_risen=True).text, *texts) == texts[1]
 
 
 def test_a_name_stays_inside_longer_words() -> None:

@@ -10,7 +10,7 @@ from itertools import permutations
 from random import Random
 from typing import Any
 
-from pkn_protocol.live.drafts import GAP, Content, merge_draft
+from pkn_protocol.live.drafts import Content, merge_draft
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, is_deleted_by_end, next_level, plan_drops
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.missed import find_missed_edits
@@ -20,6 +20,7 @@ from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import ENDINGS, Body, Item, Record, Unknown
 from pkn_protocol.text.ancestry import run_merge
+from pkn_protocol.text.gaps import GAP
 from pknd.library.publishing.next_version import with_lasting
 from pknd.library.versions.successors import replaced_by
 from pknd.storage.store.records.lookup import Held

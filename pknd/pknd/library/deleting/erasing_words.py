@@ -19,9 +19,9 @@ from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
+from pkn_protocol.text.gaps import GAP
 from pkn_protocol.values import value_class
 from pknd.library.deleting.erasing_quotes import quoting
-from pknd.library.deleting.gaps import GAP
 from pknd.library.deleting.losses import described, writers
 from pknd.library.deleting.plans import (
     Act,
@@ -43,10 +43,9 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text, read_whole
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import level_of, records_of
+from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
 _MOST_NAMED = 20
@@ -167,14 +166,16 @@ def _planned(
     if not dropped:
         return Finding(problem=problem)
     plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(db, dropped, view)}",))
-    late = _late_texts(db, files, state, words, {one.id: texts[one.id] for one in versions})
-    if not set(state.late).isdisjoint(one.id for one in versions):
-        fate = "its new lines are appended to the text" if late else "only its writer keeps its new lines"
-        plan = replace(plan, notes=(*plan.notes, f"an edit that missed an earlier erasure goes; {fate}"))
-    if not current and not late:
+    # Its base is gone, and no record names the words that it missed. So no line of a late edit is safe.
+    if late := [one for one in versions if one.id in state.late]:
+        warning = (
+            f"an edit by {writers(late, view)} missed an earlier erasure, and goes too; only its writer keeps"
+            " its new lines, so first copy from the history what the team needs"
+        )
+        plan = replace(plan, notes=(*plan.notes, warning))
+    if not current:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
     beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}
-    beside |= late
     past = set[Cid]()
     if beside:
         history = history_of(db, state)
@@ -183,22 +184,6 @@ def _planned(
     version = _clean_version(db, files, state, words, view, beside, [texts.get(one) or "" for one in past])
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
-
-
-def _late_texts(
-    db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, texts: dict[Cid, str | None]
-) -> dict[Cid, str]:
-    """Select the late edits that missed only an erasure of these words. Others may have more secrets."""
-    if not state.late or (now := read_wording(db, files, state.wording)) is None:
-        return {}
-    levels = {drop.cleaned for drop in drops_of(db, state.item, by_admins=True) if drop.cleaned}
-    lines, found = set(now.text.split("\n")), {}
-    for cid in history_of(db, state).newest(state.late):
-        text, own_level = texts.get(cid) or "", level_of(db, state, [cid])
-        with_gaps = set(words.cleaned(text, now.media_type).split("\n")).difference(text.split("\n"))
-        if with_gaps & lines and [level for level in levels if level > own_level] == [state.level]:
-            found[cid] = text
-    return found
 
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
@@ -240,15 +225,8 @@ def _clean_version(
             captured.name and words.cleaned(captured.name),
             None if words.are_in(captured.url) else captured.url,
         )
-        replaces = tuple(
-            dict.fromkeys(
-                (
-                    *made.replaces[: len(state.wording.merged)],
-                    *(cid for cid in beside if cid not in state.late),
-                    *made.replaces,
-                )
-            )
-        )
+        merged = made.replaces[: len(state.wording.merged)]
+        replaces = tuple(dict.fromkeys((*merged, *beside, *made.replaces)))
         return replace(made, captured=replace(captured, name=name, url=url), replaces=replaces[:REPLACES])
 
     return draft

@@ -6,16 +6,12 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
+from pkn_protocol.text.gaps import ADDRESS_GAP, ESCAPED_GAP, GAP, ROUND_GAP
 from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import CODE, stretches_of
 from pknd.formats.capture.syntax.extensions import is_in_address
 from pknd.formats.capture.syntax.links import LinkForm, found_links
 
-GAP = "[erased]"
-_ESCAPED, _IN_ADDRESS = r"\[erased\]", "%5Berased%5D"
-_ROUND = "(erased)"
-"""For wiki links, footnotes and front matter, which have no escapes."""
-ANY_GAP = re.compile("|".join(map(re.escape, (GAP, _ESCAPED, _IN_ADDRESS, _ROUND))))
 _FRONT_MATTER = re.compile(r"\ufeff?---[ \t]*\r?\n.*?\n(?:---|\.\.\.)", re.DOTALL)
 _NEAR_CHARS = 1000
 _OPENING, _CLOSING = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)"), re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
@@ -25,15 +21,15 @@ def markdown_gaps(text: str, pieces: Sequence[tuple[int, int]]) -> Iterator[tupl
     """Yield the replacements for the sorted `pieces` of a text."""
     verbatim = [(begin, end, GAP) for begin, end, kind in stretches_of(text) if kind in (*CODE, Kind.HTML)]
     links = [
-        (one.begin, one.end, _ROUND if one.form is LinkForm.WIKI else _IN_ADDRESS)
+        (one.begin, one.end, ROUND_GAP if one.form is LinkForm.WIKI else ADDRESS_GAP)
         for one in found_links(text)
     ]
-    fields = [(*found.span(), _ROUND)] if (found := _FRONT_MATTER.match(text)) else []
+    fields = [(*found.span(), ROUND_GAP)] if (found := _FRONT_MATTER.match(text)) else []
     starts, done = {begin for begin, _ in pieces}, 0
     for begin, end in pieces:
         gap = _gap_at(fields, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
         if gap or is_in_address(text, begin):
-            yield begin, (done := end), gap or _IN_ADDRESS
+            yield begin, (done := end), gap or ADDRESS_GAP
             continue
         # Between a letter and a bracket, a star is no emphasis. Beside an entity it is.
         if letter := _OPENING.search(text, max(begin - 4, done), begin):
@@ -51,9 +47,9 @@ def _gap_at(stretches: Sequence[tuple[int, int, str]], at: int) -> str | None:
 def _in_prose(before: str, following: str) -> str:
     opening = before.rfind("[")
     if opening > before.rfind("]"):
-        return _ROUND if before.startswith("[^", opening) else _ESCAPED
+        return ROUND_GAP if before.startswith("[^", opening) else ESCAPED_GAP
     is_first = not any(map(str.isalpha, before.rpartition("\n")[2]))
     is_link = before.endswith("]") or following in ("(", "[") or (following == ":" and is_first)
     # A backslash, as in a path, would escape the bracket and vanish.
     is_escaping = (len(before) - len(before.rstrip("\\"))) % 2
-    return "\\" * is_escaping + (_ESCAPED if is_link else GAP)
+    return "\\" * is_escaping + (ESCAPED_GAP if is_link else GAP)

@@ -14,7 +14,7 @@ from typing import Any
 
 from pkn_protocol.live.batches import Batch
 from pkn_protocol.live.tree import Tree
-from pknd.library.deleting.gaps import GAP
+from pkn_protocol.text.gaps import GAP
 
 _LEAVES = frozenset(("horizontal_rule", "hard_break", "image", "wiki_link", "math", "raw_inline"))
 """ProseMirror node types that occupy one position. Other nodes occupy one position at each end."""

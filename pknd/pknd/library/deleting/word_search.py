@@ -13,10 +13,10 @@ from pkn_protocol.control.losses import ELSEWHERE, INSIDE_WORDS, NOT_CLEANED, Wo
 from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.text.gaps import GAP
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.deleting.erasing_words import Finding, circle_items, find_words, hits_in, note_on_folders
-from pknd.library.deleting.gaps import GAP
 from pknd.library.deleting.plans import Act, Erasure
 from pknd.library.deleting.typed import all_text
 from pknd.library.deleting.words import Words

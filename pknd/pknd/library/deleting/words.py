@@ -9,6 +9,7 @@ from unicodedata import category, normalize
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.text.gaps import ANY_GAP, GAP
 from pkn_protocol.text.passages import UNSPACED, squeezed
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -16,7 +17,7 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.elements import TAG, closed_elements, is_markup
 from pknd.formats.capture.syntax.marks import traced_markdown
 from pknd.formats.capture.syntax.traced import Traced
-from pknd.library.deleting.gaps import ANY_GAP, GAP, markdown_gaps
+from pknd.library.deleting.gaps import markdown_gaps
 
 _LEAST_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""

@@ -141,32 +141,6 @@ async def test_erasing_other_words_publishes_nothing_of_a_late_edit(tmp_path, mo
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("also_missed", ["nothing", "words", "a version"])
-async def test_a_repeated_erasure_appends_a_late_edit_that_missed_no_other(tmp_path, also_missed) -> None:
-    async def erase():
-        if also_missed == "words":
-            await erase_words(ann, "qqother8")
-        await erase_words(ann)
-        if also_missed == "a version":
-            [version] = (await seen(ann.daemon, item)).heads
-            await change(ann, item, "Door: qqother8", "Knock.")
-            async for _ in ann.daemon.library.items.retract_all(RetractRequest((version,), others=True)):
-                pass
-
-    async with wiki(tmp_path, "Ann", "Ben") as people:
-        ann, ben = people
-        item = await page(ann, f"{TEXT}\nDoor: qqother8\n")
-        if also_missed == "nothing":
-            await erase_words(ann, "qqother8")
-        async with unaware_of(erase(), people, ben):
-            await change(ben, item, "Ask at", "Ring first.\n\nAsk at")
-        await erase_words(ann, "QQsesame7")
-
-        text = str(await text_of(ann.daemon, item))
-        assert "qq" not in text and ("Ring first." in text) == (also_missed == "nothing")
-
-
-@pytest.mark.slow
 async def test_no_screen_shows_a_late_version_or_quote(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
         ann, ben, cy = people

@@ -219,19 +219,20 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         await meet(ben, ann)
         await settle()
         await run(ann, words="qqsesame", circle=CIRCLE)
-        assert "new counter" in str(await text_of(ann.daemon, item))
+        [draft] = (await ben.daemon.library.drafts.listed()).drafts
+        assert "new counter" in draft.text
         assert not await has_on_disk(ann, b"qqsesame")
 
 
 @pytest.mark.slow
-async def test_erasing_a_late_edit_adds_only_its_writers_lines(tmp_path: Path) -> None:
+async def test_erasing_a_late_edit_brings_back_no_deleted_line_and_warns(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ann, "# Router\n\nBring a cable\n")
         await change(ann, item, "Bring a cable", "Key: qqsesame\nRoom 1\nCall Cy")
         await settle()
         await ben.stop()
-        await run(ann, words="qqsesame", circle=CIRCLE)
         await change(ann, item, "Room 1\nCall Cy", "Room 2")
+        await run(ann, words="qqsesame", circle=CIRCLE)
         await ann.stop()
         await ben.start()
         await change(ben, item, "Call Cy", "Call Cy\nBring a cable")
@@ -239,6 +240,10 @@ async def test_erasing_a_late_edit_adds_only_its_writers_lines(tmp_path: Path) -
         await meet(ben, ann)
         await settle()
 
+        preview = await run(ann, words="qqsesame", circle=CIRCLE, dry_run=True)
+        assert "an edit by Ben missed an earlier erasure" in str(preview)
         await run(ann, words="qqsesame", circle=CIRCLE)
         for one in (ann, ben):
-            assert await text_of(one.daemon, item) == "# Router\n\nKey: [erased]\nRoom 2\n\nBring a cable\n"
+            assert await text_of(one.daemon, item) == "# Router\n\nKey: [erased]\nRoom 2\n"
+        [draft] = (await ben.daemon.library.drafts.listed()).drafts
+        assert draft.text.count("Bring a cable") == 1
