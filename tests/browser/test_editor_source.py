@@ -243,6 +243,7 @@ def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Pag
 
 LOOKALIKES = [
     "# Stop it\n\nStop-Service spooler\n\n# Start it\n\nStart-Service spooler",
+    "  - timeout 5\n  + timeout 9",
     "- *.log\r\n- __init__",
     "1. Open \\\\srv\\share\\.git\n2. Type &amp; <b>",
     "> Hi **Ida**\n\nThanks\n-- \nTom",

@@ -47,8 +47,8 @@ function hasFrontMatter(text: string): boolean {
 }
 
 /** Tell whether all lines are entries of one list. A patch mixes its signs, and dates do not count up. */
-function isList(lines: string[]): boolean {
-  const signs = lines.filter((line) => line[0] !== " ").map((line) => line.split(" ")[0]);
+function isList(lines: string[], margin: number): boolean {
+  const signs = lines.filter((line) => line.search(/\S/) <= margin).map((line) => line.trim().split(" ")[0]);
   const first = Number.parseInt(signs[0], 10);
   const isRegular = signs.every((sign, at) => sign === (first >= 0 ? `${first + at}.` : signs[0]));
   return (
@@ -60,7 +60,8 @@ function isList(lines: string[]): boolean {
   );
 }
 
-export function isMarkdown(text: string): boolean {
+export function isMarkdown(pasted: string): boolean {
+  const text = pasted.trimStart();
   if (hasFrontMatter(text)) return true;
   if (FOREIGN.test(text.replace(FENCED, ""))) return false;
   const prose = shortened(text.replace(FENCED, ""));
@@ -75,7 +76,7 @@ export function isMarkdown(text: string): boolean {
   if (clear) return clear + outline > against;
   const others = Math.max(1, lines.length - headings);
   return (
-    (2 * outline >= others || (isList(lines) && !FRAGILE.test(bare))) &&
+    (2 * outline >= others || (isList(lines, pasted.search(/\S/)) && !FRAGILE.test(bare))) &&
     4 * against < others &&
     !NESTED_KEY.test(bare)
   );

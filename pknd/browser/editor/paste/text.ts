@@ -40,8 +40,7 @@ export function formattedBlocks(
   isStated: boolean,
 ): readonly Node[] | null {
   const text = withoutEdges(pasted);
-  const blocks =
-    tableOfText(pasted) ?? (isStated || isMarkdown(text.trimStart()) ? parse(text, true).children : null);
+  const blocks = tableOfText(pasted) ?? (isStated || isMarkdown(text) ? parse(text, true).children : null);
   if (!blocks || (isPlain(blocks) && !isStated)) return null;
   const [first] = blocks;
   const isPhrase = !text.includes("\n");
