@@ -287,10 +287,14 @@ def test_aliases_are_other_names_and_no_addresses() -> None:
 )
 @sizes("times", 50_000, 200_000)
 def test_no_text_takes_quadratic_time(times: int, part: str) -> None:
-    began = time.process_time()
-    capture_markdown("---\n" + part * times, fallback_title="x")
-    capture_markdown("#x\n" + part * times, fallback_title="x")
-    assert time.process_time() - began < times / 20_000
+    def seconds(text: str) -> float:
+        began = time.process_time()
+        capture_markdown("---\n" + text, fallback_title="x")
+        capture_markdown("#x\n" + text, fallback_title="x")
+        return time.process_time() - began
+
+    # Quadratic time would be 400 times as long. Windows' clock has steps of 16 ms.
+    assert seconds(part * times) < 80 * (seconds(part * (times // 20)) + 0.016)
 
 
 def test_norwegian_is_a_language() -> None:
