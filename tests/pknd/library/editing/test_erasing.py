@@ -220,7 +220,7 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         await settle()
         await run(ann, words="qqsesame", circle=CIRCLE)
         [draft] = (await ben.daemon.library.drafts.listed()).drafts
-        assert "new counter" in draft.text
+        assert "new counter" in str(draft.text)
         assert not await has_on_disk(ann, b"qqsesame")
 
 
@@ -246,4 +246,4 @@ async def test_erasing_a_late_edit_brings_back_no_deleted_line_and_warns(tmp_pat
         for one in (ann, ben):
             assert await text_of(one.daemon, item) == "# Router\n\nKey: [erased]\nRoom 2\n"
         [draft] = (await ben.daemon.library.drafts.listed()).drafts
-        assert draft.text.count("Bring a cable") == 1
+        assert str(draft.text).count("Bring a cable") == 1
