@@ -18,9 +18,10 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
         given = json.loads((app.home / "last-start.json").read_text("utf-8"))
     except (OSError, ValueError):
         return []
-    if _is_newer(app.home / "config.toml", app.home / "last-start.json"):
+    if given and _is_newer(app.home / "config.toml", app.home / "last-start.json"):
         # A later `pkn config set` replaced these options.
-        given = {key: value for key, value in given.items() if key not in _settings(app)}
+        replaced = _settings(app)
+        given = {key: value for key, value in given.items() if key not in replaced}
     known = {"listen": "--listen"} | ({} if for_up else {"name": "--name", "log_level": "--log-level"})
     chosen = [word for key, option in known.items() if given.get(key) for word in (option, str(given[key]))]
     return [*chosen, "--no-mdns"] if given.get("mdns") == "false" else chosen
