@@ -78,7 +78,7 @@ class Pkn:
 
     def _send(self, page: str, action: str | None) -> Request:
         editor = f"/items/{self._items[page]}/edit"
-        fields = self._visitor.form(editor, "base")
+        fields = self._visitor.form(editor, "title")
         fields["text"], shown = _edited(fields["text"].removeprefix("\n"))
         return partial(self._visitor.load, action or editor, fields, expecting=shown)
 
