@@ -150,6 +150,7 @@ def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Pag
     assert tab.evaluate("() => pasted({'text/plain': ' and **b**'}, '- a')") == "- a and **b**"
     for entries in ({"text/html": "<ul><li>b<li>c</ul>"}, {"text/plain": "* b\n* c"}):
         assert tab.evaluate("formats => pasted(formats, '- a\\n-\\n')", entries) == "- a\n- b\n- c\n"
+    assert tab.evaluate("text => pasted({'text/plain': text})", "   \n1. a\n   - b").strip() == "1. a\n   - b"
     assert tab.evaluate("() => pasted({'text/plain': ' + 49 30'}, 'Call')") == "Call + 49 30"
     assert tab.evaluate("() => pasted({'text/plain': 'b\\n# c'}, '```\\na\\n```')") == "```\nab\n# c\n```"
     assert tab.evaluate("() => pasted({'text/html': '<ul><li>b</ul>'}, 'a')") == "a\n\n- b"

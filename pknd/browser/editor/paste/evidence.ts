@@ -74,9 +74,10 @@ export function isMarkdown(pasted: string): boolean {
     headings && count(bare, ENTRY) + count(bare, BELOW_HEADING) + lines.filter(isSentence).length;
   const against = lines.filter(isTechnical).length + count(bare, /^(#+) .*\n\1(?!#)/gm);
   if (clear) return clear + outline > against;
+  const margin = linesIn(pasted)[0]?.search(/\S/) ?? 0;
   const others = Math.max(1, lines.length - headings);
   return (
-    (2 * outline >= others || (isList(lines, pasted.search(/\S/)) && !FRAGILE.test(bare))) &&
+    (2 * outline >= others || (isList(lines, margin) && !FRAGILE.test(bare))) &&
     4 * against < others &&
     !NESTED_KEY.test(bare)
   );
