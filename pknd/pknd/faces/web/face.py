@@ -191,6 +191,7 @@ class Face:
         self.now = now
         self.random_bytes = random_bytes
         self.changes = changes
+        self.home = home
         self.port = 0
         self._run = random_bytes(4).hex()
         self.renderer = Renderer()

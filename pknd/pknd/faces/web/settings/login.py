@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from pathlib import Path
 from typing import Literal
 
 from pkn_protocol.control.errors import ErrorCode
@@ -15,13 +16,13 @@ _NOT_INSTALLED = "this computer does not let pkn start at login. After a restart
 _NOT_REMOVED = "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
 
 
-async def run_service(home: str, act: Literal["show", "install", "remove"]) -> bool:
+async def run_service(home: Path, act: Literal["show", "install", "remove"]) -> bool:
     """Run an act of the command `service`, and return whether the service is installed.
 
     Raises:
         DomainError: the system has no service manager, or it refused.
     """
-    command = (sys.executable, "-P", "-m", "pkn_cli", "--home", home, "service", act, "--json")
+    command = (sys.executable, "-P", "-m", "pkn_cli", "--home", str(home), "service", act, "--json")
     output = (await output_of(*command, with_errors=True)).decode("utf-8", "replace")
     try:
         # The interpreter may print warnings around it.
@@ -34,7 +35,7 @@ async def run_service(home: str, act: Literal["show", "install", "remove"]) -> b
     return bool(said["installed"])
 
 
-async def try_install(home: str) -> list[str]:
+async def try_install(home: Path) -> list[str]:
     """Start at login from now on. A failure becomes a warning, since it must not hold up a newcomer."""
     try:
         await run_service(home, "install")

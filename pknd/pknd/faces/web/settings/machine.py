@@ -64,7 +64,7 @@ async def _show(
     values |= {"name": status.name} | (typed or {})
     circles = {values["default_audience"], *(one.name for one in await face.writable_circles())}
     try:
-        at_login, no_login = await run_service(status.home, "show"), ""
+        at_login, no_login = await run_service(face.home, "show"), ""
     except DomainError as error:
         at_login, no_login = False, error.message
     return face.render(
@@ -122,7 +122,7 @@ async def _login(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     is_on = field(await face.form(request), "login") == "on"
     try:
-        await run_service((await face.services.status.status()).home, "install" if is_on else "remove")
+        await run_service(face.home, "install" if is_on else "remove")
     except DomainError as error:
         return await _show(request, trouble=error.message)
     return go_to("/machine#login")

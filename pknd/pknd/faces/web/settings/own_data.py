@@ -92,8 +92,7 @@ def _zipped(folder: Path, summary: ExportSummary) -> Path:
 @asynccontextmanager
 async def _scratch(face: Face) -> AsyncIterator[Path]:
     """Make a folder in the home. By its name the store deletes it if the daemon is killed."""
-    home = (await face.services.status.status()).home
-    folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), home)
+    folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), face.home)
     try:
         yield Path(folder)
     finally:

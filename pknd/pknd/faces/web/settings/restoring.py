@@ -101,14 +101,15 @@ async def _show_state(request: web.Request) -> web.StreamResponse:
         return await _form(request, tried.way, tried, error)
     if (report := await work.report()) is None:
         return face.render(request, "welcome/returning.html", is_cut_off="begun" in request.query)
-    home = (await face.services.status.status()).home
-    return face.render(request, "welcome/back.html", report=report, home=home, login_risk=system.login_risk)
+    return face.render(
+        request, "welcome/back.html", report=report, home=face.home, login_risk=system.login_risk
+    )
 
 
 async def _go_on(request: web.Request) -> web.StreamResponse:
     face, warnings = request.app[FACE], []
     if field(await face.form(request), "login"):
-        warnings += await try_install((await face.services.status.status()).home)
+        warnings += await try_install(face.home)
     report = await request.app[NEXT_HOME].report()
     await request.app[NEXT_HOME].forget_report()
     if report and report["way"] == "words":

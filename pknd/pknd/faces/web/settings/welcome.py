@@ -105,7 +105,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return _form(request, way, typed, trouble=error)
     if typed.get("login"):
-        warnings += await try_install((await face.services.status.status()).home)
+        warnings += await try_install(face.home)
     onward = face.saved(request, address, warnings)
     return await mailbox_form(request, {"link": link}) if has_mailbox(link) else onward
 
