@@ -187,3 +187,29 @@ def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) ->
     page.go_back()
     expect(page.locator("main")).to_contain_text("deleted")
     assert "zebra" not in page.content()
+
+
+STOP_AT_THE_TOAST = """toast => new MutationObserver((_, observer) => {
+  observer.disconnect();
+  console.info(toast.checkVisibility() && toast.textContent);
+  stop();
+}).observe(toast, { childList: true })"""
+
+
+def test_a_slow_form_says_so_until_it_is_stopped(chromium: Browser, anna: InsideNode) -> None:
+    wax = write(anna, "# Wax")
+    with closing(Visit(chromium, anna, viewport=WINDOW)) as visit:
+        page, site = visit.page, visit.page.url
+        page.goto(f"{site}items/{wax}/erase")
+        page.route("**/erase", lambda _: None)
+        # Playwright cannot look at a document that waits for the next one.
+        page.locator(".toast").evaluate(STOP_AT_THE_TOAST)
+        with page.expect_console_message(lambda one: one.type == "info") as said:
+            page.get_by_role("button", name="Erase, without undo").click(no_wait_after=True)
+        assert said.value.text == "Working on it…"
+        expect(page.locator(".toast")).to_be_empty()
+
+        page.goto(f"{site}machine")
+        with page.expect_download():
+            page.get_by_role("button", name="Download all that I can read").click()
+        expect(page.locator(".toast")).to_contain_text("The download begins")

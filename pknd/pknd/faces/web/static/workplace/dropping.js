@@ -1,5 +1,5 @@
 // Send dropped or chosen files to an import, and follow its progress. The daemon then shows a plan.
-import { toast } from "./moving.js";
+import { toast } from "./toast.js";
 
 /** @typedef {[path: string, file: File]} Named */
 

@@ -1,17 +1,10 @@
 // Move a page or folder within its tree, by dragging or by keys. A key is a page's id, or a path that ends in "/".
+import { say, sayIfSlow } from "./toast.js";
 import { folderOf, isMoving, unfold } from "./tree.js";
-import { onView } from "./view.js";
 
 /** @typedef {"before" | "after" | "into"} Side */
 
 const UNFOLD_MS = 700;
-const SHOWN_MS = 6000;
-export const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
-onView(() => {
-  toast.replaceChildren();
-  document.querySelector(".bar")?.append(toast);
-});
-let toastTimer = 0;
 let unfoldTimer = 0;
 /** @type {HTMLElement | null} */
 let dragged = null;
@@ -34,13 +27,6 @@ const nameOf = (row) => `“${row.querySelector("span[dir]")?.textContent}”`;
 function rowAt(target) {
   const row = target instanceof Element ? target.closest("[data-key]") : null;
   return row instanceof HTMLElement && row.closest("[data-tree]")?.matches("[data-writable]") ? row : null;
-}
-
-/** @param {string} words */
-export function say(words) {
-  toast.textContent = words;
-  clearTimeout(toastTimer);
-  toastTimer = window.setTimeout(() => toast.replaceChildren(), SHOWN_MS + 40 * words.length);
 }
 
 /**
@@ -72,6 +58,7 @@ async function move(row, side, target) {
   const body = new URLSearchParams({ token, viewed: location.pathname + location.search });
   if (side === "into") body.set("folder", keyOf(target) + (isFolder(row) ? key.split("/").at(-2) : ""));
   else body.set("position", `${side}:${keyOf(target)}`);
+  sayIfSlow(`Moving ${nameOf(row)}…`);
   try {
     const answer = await fetch(`/move?${query}`, { method: "POST", body });
     /** @type {{ to?: string, onward?: string, warnings: string[] }} */

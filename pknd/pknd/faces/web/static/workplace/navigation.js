@@ -2,7 +2,7 @@
 // The browser's Navigation API sees to history, scrolling, focus and Stop. Without it, each view loads whole.
 // No view is kept: Back asks the daemon too, since the page may have been erased.
 import { layOutAll, layOutLazily } from "./long-texts.js";
-import { say } from "./moving.js";
+import { say } from "./toast.js";
 import { changeView, typedIn } from "./view.js";
 
 /** All scripts of these views are modules that use `onView`. */
