@@ -64,6 +64,7 @@ onView((signal) => {
 
   document.addEventListener("keydown", (event) => {
     const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
+    if (event.target.isContentEditable && event.key !== "Escape") return; // spares a search of the long text
     const links = [...document.querySelectorAll(".found h2 a, .says a.words")].filter((a) => a.offsetParent);
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
