@@ -8,7 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Page, Route, expect
 
 import pkn_client
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
@@ -201,15 +201,18 @@ def test_a_slow_form_says_so_until_it_is_stopped(chromium: Browser, anna: Inside
     with closing(Visit(chromium, anna, viewport=WINDOW)) as visit:
         page, site = visit.page, visit.page.url
         page.goto(f"{site}items/{wax}/erase")
-        page.route("**/erase", lambda _: None)
+        held: list[Route] = []
+        page.route("**/erase", lambda route: held.append(route))
         # Playwright cannot look at a document that waits for the next one.
         page.locator(".toast").evaluate(STOP_AT_THE_TOAST)
         with page.expect_console_message(lambda one: one.type == "info") as said:
             page.get_by_role("button", name="Erase, without undo").click(no_wait_after=True)
         assert said.value.text == "Working on it…"
         expect(page.locator(".toast")).to_be_empty()
+        for route in held:
+            route.abort("aborted")
 
         page.goto(f"{site}machine")
         with page.expect_download():
             page.get_by_role("button", name="Download all that I can read").click()
-        expect(page.locator(".toast")).to_contain_text("The download begins")
+        expect(page.locator(".toast")).to_contain_text("takes a while to begin")

@@ -1,5 +1,5 @@
 // Send dropped or chosen files to an import, and follow its progress. The daemon then shows a plan.
-import { toast } from "./toast.js";
+import { clear, show } from "./toast.js";
 
 /** @typedef {[path: string, file: File]} Named */
 
@@ -13,9 +13,9 @@ let marked;
 
 /** @param {string} words */
 function fail(words) {
-  toast.textContent = words;
+  show(words);
   isSending = false;
-  addEventListener("pointerdown", () => isSending || toast.replaceChildren(), { once: true });
+  addEventListener("pointerdown", () => isSending || clear(), { once: true });
 }
 
 /**
@@ -74,7 +74,7 @@ function send(address, files) {
   request.open("POST", address);
   request.responseType = "document";
   request.upload.onprogress = ({ loaded, total }) => {
-    toast.textContent = `Reading the files: ${Math.floor((100 * loaded) / (total || 1))} %`;
+    show(`Reading the files: ${Math.floor((100 * loaded) / (total || 1))} %`);
   };
   request.onerror = () => fail("The files did not arrive. Check that pkn runs and that they can be read.");
   request.onload = () => {
@@ -85,7 +85,7 @@ function send(address, files) {
       return fail(said.map((one) => one.textContent).join(" ") || "pkn did not take the files.");
     }
     isSending = false;
-    toast.replaceChildren();
+    clear();
     location.assign(request.responseURL);
   };
   isSending = true;
@@ -134,7 +134,7 @@ document.addEventListener("drop", async (event) => {
   /** @type {Named[]} */
   const files = [];
   isSending = true;
-  toast.textContent = "Reading the files…";
+  show("Reading the files…");
   try {
     for (const item of items) {
       if (item instanceof File) files.push([item.name, item]);

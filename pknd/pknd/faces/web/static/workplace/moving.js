@@ -1,5 +1,5 @@
 // Move a page or folder within its tree, by dragging or by keys. A key is a page's id, or a path that ends in "/".
-import { say, sayIfSlow } from "./toast.js";
+import { say, showIfSlow } from "./toast.js";
 import { folderOf, isMoving, unfold } from "./tree.js";
 
 /** @typedef {"before" | "after" | "into"} Side */
@@ -58,7 +58,7 @@ async function move(row, side, target) {
   const body = new URLSearchParams({ token, viewed: location.pathname + location.search });
   if (side === "into") body.set("folder", keyOf(target) + (isFolder(row) ? key.split("/").at(-2) : ""));
   else body.set("position", `${side}:${keyOf(target)}`);
-  sayIfSlow(`Moving ${nameOf(row)}…`);
+  showIfSlow(`Moving ${nameOf(row)}…`);
   try {
     const answer = await fetch(`/move?${query}`, { method: "POST", body });
     /** @type {{ to?: string, onward?: string, warnings: string[] }} */

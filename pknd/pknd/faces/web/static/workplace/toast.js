@@ -3,25 +3,26 @@ import { onView } from "./view.js";
 
 const SHOWN_MS = 6000;
 const PATIENCE_MS = 500;
-export const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
+const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
 let timer = 0;
 
-function clear() {
+/** Show words until the next ones, or the next view. */
+export function show(/** @type {string} */ words) {
   clearTimeout(timer);
-  toast.replaceChildren();
+  toast.textContent = words;
 }
 
-/** @param {string} words */
-export function say(words) {
-  clear();
-  toast.textContent = words;
+export const clear = () => show("");
+
+/** Show words for as long as it takes to read them. */
+export function say(/** @type {string} */ words) {
+  show(words);
   timer = window.setTimeout(clear, SHOWN_MS + 40 * words.length);
 }
 
-/** The words stay until the next ones, or the next view. */
-export function sayIfSlow(words = "Working on it…") {
+export function showIfSlow(/** @type {string} */ words) {
   clear();
-  timer = window.setTimeout(() => toast.replaceChildren(words), PATIENCE_MS);
+  timer = window.setTimeout(show, PATIENCE_MS, words);
 }
 
 onView(() => {
@@ -30,10 +31,10 @@ onView(() => {
 });
 
 window.navigation?.addEventListener("navigate", ({ formData, sourceElement, signal }) => {
-  // An editor has its own status, and may hold the user back without any event.
-  if (!formData || document.querySelector("[data-editor]")) return;
+  // An editor or an unsent tick may hold the user back, and no event tells that.
+  if (!formData || document.querySelector("[data-editor], [aria-busy]")) return;
   // No event tells when a download begins, and the view stays.
-  if (sourceElement?.closest("[data-download]")) return say("The download begins when the file is ready.");
-  sayIfSlow();
+  if (sourceElement?.closest("[data-download]")) return say("A large download takes a while to begin.");
+  showIfSlow("Working on it…");
   signal.addEventListener("abort", clear);
 });
