@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.text.gaps import ANY_GAP, GAP
+from pkn_protocol.text.gaps import ANY_GAP, FRONT_MATTER, GAP, split_at_gaps
 from pkn_protocol.text.matching import LineMatcher, TooDifferent, lines_of
 from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
@@ -69,7 +70,7 @@ def eraser(
     before, after = start.whole if start else "", survivor.whole
     least_words = 1 if is_shared or start is None else _LEAST_WORDS_AROUND
     phrases = sorted(
-        set(_in_gaps(before, present.whole, after, least_words)), key=lambda one: (-len(one), one)
+        set(_in_gaps(before, present.whole, survivor, least_words)), key=lambda one: (-len(one), one)
     )
     pattern = re.compile("|".join(map(_pattern_of, phrases)) or "(?!)", re.IGNORECASE)
     gone = _words(before) - _words(f"{after} {GAP}") if has_risen else set()
@@ -78,6 +79,15 @@ def eraser(
         return _WORD.sub(lambda word: GAP if word[0].casefold() in gone else word[0], pattern.sub(GAP, text))
 
     return clean
+
+
+def without_copies(merged: str, start: str, present: str, survivor: str) -> str:
+    """Keep a late edit's new lines once. An admin has copied them to another place of `survivor`."""
+    lines = merged.split("\n")
+    counts = [Counter(one.split("\n")) for one in (start, present, survivor, merged)]
+    last = {line: at for at, line in enumerate(lines) if [one[line] for one in counts] == [0, 1, 1, 2]}
+    kept = [line for at, line in enumerate(lines) if last.get(line) != at or not _WORD.search(line)]
+    return merged if kept == lines else "\n".join(kept).rstrip("\n") + "\n"
 
 
 def cleaned_like(start: Content | None, present: Content, saved: Content) -> Content:
@@ -96,14 +106,15 @@ def _pattern_of(phrase: str) -> str:
     return rf"\b{spelt}\b" if _SPACED.fullmatch("".join(phrase.split())) else spelt
 
 
-def _in_gaps(before: str, present: str, after: str, least_words: int) -> Iterator[str]:
+def _in_gaps(before: str, present: str, survivor: Content, least_words: int) -> Iterator[str]:
     """Find the phrases that stood where the survivor has new gaps. A secret may consist of short words."""
-    old, new = lines_of(before), lines_of(after)
+    after, front = survivor.whole, FRONT_MATTER.match(survivor.text)
+    old, new, fields = lines_of(before), lines_of(after), set(lines_of(front[0]) if front else ())
     known, kept = set(old), set(new)
     changed = [line for line in old if line not in kept]
     # A version that this machine never got may have had a colleague's typing.
     typed = [line for line in lines_of(present) if line not in kept and line not in known]
-    parts = (ANY_GAP.split(line) for line in new if line not in known)
+    parts = (split_at_gaps(line, is_field=line in fields) for line in new if line not in known)
     gaps = [(one[at], one[at + 1]) for one in parts for at in range(len(one) - 1)]
     for left, right in gaps[:_MOST_GAPS]:
         found = _between(left, right, changed)

@@ -52,6 +52,13 @@ def test_a_secret_of_short_words_that_stood_in_a_link_leaves_a_draft(link: str, 
     assert merge_draft(start, present, survivor, has_risen=True).text == f"{survivor.text}\nType {GAP}\n"
 
 
+@pytest.mark.parametrize(("text", "word"), [("Disk 4 {}\n", "pending"), ("---\ndisk: {}\n---\n", GAP)])
+def test_round_brackets_are_a_gap_in_front_matter_but_not_in_prose(text: str, word: str) -> None:
+    start, survivor = (Content(text=f"{text.format(one)}\nOne\n") for one in ("pending", ROUND_GAP))
+    present = Content(text=f"{start.text}\nIt is pending\n")
+    assert merge_draft(start, present, survivor, has_risen=False).text == f"{survivor.text}\nIt is {word}\n"
+
+
 def test_own_lines_that_begin_like_an_erased_one_stay() -> None:
     start, present = Content(text="One\n"), Content(text="Call Berta\n\nOne\n")
     merged = merge_draft(start, present, Content(text=f"One\n\nCall {GAP}\n"), has_risen=True)

@@ -170,7 +170,7 @@ def _planned(
     if late := [one for one in versions if one.id in state.late]:
         warning = (
             f"an edit by {writers(late, view)} missed an earlier erasure, and goes too; only its writer keeps"
-            " its new lines, so first copy from the history what the team needs"
+            " its new lines, unless you have copied them from the history"
         )
         plan = replace(plan, notes=(*plan.notes, warning))
     if not current:

@@ -6,13 +6,12 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
-from pkn_protocol.text.gaps import ADDRESS_GAP, ESCAPED_GAP, GAP, ROUND_GAP
+from pkn_protocol.text.gaps import ADDRESS_GAP, ESCAPED_GAP, FRONT_MATTER, GAP, ROUND_GAP
 from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import CODE, stretches_of
 from pknd.formats.capture.syntax.extensions import is_in_address
 from pknd.formats.capture.syntax.links import LinkForm, found_links
 
-_FRONT_MATTER = re.compile(r"\ufeff?---[ \t]*\r?\n.*?\n(?:---|\.\.\.)", re.DOTALL)
 _NEAR_CHARS = 1000
 _OPENING, _CLOSING = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)"), re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
 
@@ -24,7 +23,7 @@ def markdown_gaps(text: str, pieces: Sequence[tuple[int, int]]) -> Iterator[tupl
         (one.begin, one.end, ROUND_GAP if one.form is LinkForm.WIKI else ADDRESS_GAP)
         for one in found_links(text)
     ]
-    fields = [(*found.span(), ROUND_GAP)] if (found := _FRONT_MATTER.match(text)) else []
+    fields = [(*found.span(), ROUND_GAP)] if (found := FRONT_MATTER.match(text)) else []
     starts, done = {begin for begin, _ in pieces}, 0
     for begin, end in pieces:
         gap = _gap_at(fields, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)

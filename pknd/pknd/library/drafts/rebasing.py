@@ -9,7 +9,7 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from pkn_protocol.live.batches import clock_in, covers, is_from
-from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
+from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words, without_copies
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
@@ -68,7 +68,7 @@ class Rebasing:
             if (new := self._successor()) is None:
                 return draft, Fate.WAITS if page.is_arriving else Fate.ENDED
             state, cause = state_of(self._db, new), Cause.MOVED
-        elif self._is_outdated(base) or self._was_appended(draft, base):
+        elif self._is_outdated(base) or self._was_copied(draft, base):
             if state.cleaned > state.level:
                 return draft, Fate.WAITS
             cause = Cause.ERASED if state.level > base.level else Cause.DROPPED
@@ -135,8 +135,8 @@ class Rebasing:
         is_missing &= base.content is None or state.circle is not None
         return is_missing or state.level > base.level or self.page.has_erased(base.versions)
 
-    def _was_appended(self, draft: PrivateDraft, base: Base) -> bool:
-        """Tell whether a second erasure gave the page a late draft's lines. That raises no level."""
+    def _was_copied(self, draft: PrivateDraft, base: Base) -> bool:
+        """Tell whether an admin copied a late edit's lines and erased it. That raises no level."""
         if base.content is None or len(held_versions(self._db, draft.late)) == len(draft.late):
             return False
         added = set(draft.present.text.splitlines()) - set(base.content.text.splitlines())
@@ -190,6 +190,9 @@ class Rebasing:
         is_shared = point_of(draft).has_company or any(one.writers for one in late)
         merged = merge_draft(*texts, has_risen=has_risen, is_shared=is_shared)
         clean = eraser(*texts, has_risen=has_risen, is_shared=is_shared)
+        if start is not None and len(late) < len(draft.late):
+            text = without_copies(merged.text, clean(start.text), clean(texts[1].text), texts[2].text)
+            merged = replace(merged, text=text)
         return replace(merged, text=with_comments_of(clean(present.text), merged.text, now.media_type))
 
 
