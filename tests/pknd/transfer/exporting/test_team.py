@@ -76,7 +76,7 @@ async def test_another_team_gets_the_same_wiki(teams, browser, tmp_path):
     before = await wiki(teams, "old")
 
     page = (await browser.get("/circle?name=old"))[1]
-    [(token, team)] = re.findall(r'/machine/export">.*?value="([^"]+)".*?name="team" value="([^"]+)"', page)
+    [(token, team)] = re.findall(r'/machine/export".*?value="([^"]+)".*?name="team" value="([^"]+)"', page)
     form = {"token": token, "team": team}
     async with browser.session.post(f"{browser.address}/machine/export", data=form) as answer:
         (tmp_path / "wiki.zip").write_bytes(await answer.read())
