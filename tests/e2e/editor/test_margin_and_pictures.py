@@ -92,6 +92,26 @@ def test_threads_stay_beside_a_draft_and_never_quote_it(chromium: Browser, tmp_p
         assert (seen["versions"], "Twenty degrees." in str(seen), "unripe" in str(seen)) == (1, True, False)
 
 
+def test_done_asks_about_an_unsent_reply_before_it_publishes(chromium: Browser, tmp_path: Path) -> None:
+    with running(anna := InsideNode("Anna", tmp_path)):
+        item = anna.publish(TEXT, "--to", "private")
+        anna.pkn("comment", item, "Which bag?", "--quote", "the bag")
+        with tab(chromium, anna, f"items/{item}/edit") as page:
+            reply = page.get_by_label("Your reply")
+            reply.fill("The blue one.")
+            page.set_viewport_size({"width": 390, "height": 800})
+            caret_behind(page, "hours.")
+            page.keyboard.type(" Or four.")
+            page.once("dialog", lambda question: question.dismiss())
+            page.keyboard.press("Control+Enter")
+            expect(reply).to_be_focused()
+            expect(reply).to_have_value("The blue one.")
+            assert anna.pkn("show", item)["versions"] == 1
+            page.once("dialog", lambda question: question.accept())
+            done(page)
+            expect(page.locator("#note")).to_contain_text("Or four.")
+
+
 def test_own_comments_change_in_place_and_never_reach_new_readers(chromium: Browser, tmp_path: Path) -> None:
     with running(anna := InsideNode("Anna", tmp_path)):
         item = anna.publish(TEXT, "--to", "private")

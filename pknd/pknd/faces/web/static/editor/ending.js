@@ -4,6 +4,7 @@ import { part, showState } from "./tools.js";
 import { post } from "./unsent.js";
 
 /** @import { Autosave } from "./autosave.js" */
+/** @import { Threads } from "./threads.js" */
 /** @import { Together } from "./together.js" */
 /** @import { Form } from "./tools.js" */
 
@@ -11,8 +12,13 @@ const LATER = "Nothing is published yet. Your text is sent when pkn is back, unl
 const UNSURE = "pkn did not answer, and your text is still here. Try again when pkn is back.";
 const REFUSED = "pkn did not take the form, and your text is still here. Copy it, and open the page again.";
 
-/** @param {Form} form @param {Autosave} autosave @param {() => Together | null} together */
-export function ending(form, autosave, together) {
+/**
+ * @param {Form} form
+ * @param {Autosave} autosave
+ * @param {() => Together | null} together
+ * @param {Threads | null} threads
+ */
+export function ending(form, autosave, together, threads) {
   const alert = part(form, "[data-unsent]");
   let isBusy = false;
   let waiting = ""; // the words of a Done that waits for pkn
@@ -47,10 +53,12 @@ export function ending(form, autosave, together) {
 
   // This comes before the listeners that ask the daemon for a preview.
   const hold = (/** @type {Event} */ event) => {
-    if (event.target !== form || !(isBusy || pulse.isStopped)) return;
+    if (event.target !== form) return;
+    const stays = isBusy || threads?.mayEnd() === false;
+    if (!(stays || pulse.isStopped)) return;
     event.preventDefault();
     event.stopImmediatePropagation();
-    if (isBusy) return;
+    if (stays) return;
     autosave.attachments.visual?.flush();
     waiting = autosave.words();
     alert.textContent = LATER;
@@ -81,6 +89,7 @@ export function ending(form, autosave, together) {
     const question = button.getAttribute("data-discard");
     if (pulse.isStopped) alert.textContent = UNSURE;
     if (isBusy || pulse.isStopped || (question && !confirm(question))) return;
+    if (threads?.mayEnd() === false) return;
     const isUndone = await together()?.discard();
     send("/drafts/discard", [...autosave.values(), ...(isUndone ? [["undone", ""]] : [])]);
   });

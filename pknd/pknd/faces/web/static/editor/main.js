@@ -25,9 +25,9 @@ readers(form);
 folder(form);
 const margin = new Margin(form, attachments);
 const commenting = document.querySelector("#commenting");
-if (commenting) new Threads(form, margin, commenting);
+const threads = commenting && new Threads(form, margin, commenting);
 let together = null;
-ending(form, autosave, () => together);
+ending(form, autosave, () => together, threads);
 // The visual editor shows the pictures of a draft, so it waits for them.
 autosave.ready.catch(reportError).then(() => {
   together = form.elements.head ? new Together(form, attachments, autosave) : null;

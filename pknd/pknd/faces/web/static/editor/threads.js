@@ -10,6 +10,7 @@ import { ask, element, part } from "./tools.js";
 const CONTEXT_CHARS = 4000;
 const PAUSE_MS = 500;
 const UNSENT = "pkn did not take this. Your words are still here, so try again.";
+const LEAVING = "You have not sent your comment. Go on, and lose it?";
 
 /** Wrap some work, so that all calls during one run make one next run. */
 function oneAtATime(/** @type {() => Promise<unknown>} */ work) {
@@ -63,9 +64,26 @@ export class Threads {
     margin.list.addEventListener("toggle", this.load, true);
     pulse.addEventListener("back", this.load);
     addEventListener("beforeunload", (event) => {
-      if (typedIn(margin.list).length || typedIn(dialog).length) event.preventDefault();
+      if (this.unsent().length) event.preventDefault();
     });
     this.load();
+  }
+
+  unsent() {
+    return [...typedIn(this.margin.list), ...typedIn(this.dialog)];
+  }
+
+  // The browser's own question would come after the page is published, when the editor cannot go on.
+  mayEnd() {
+    const fields = this.unsent();
+    if (!fields.length || confirm(LEAVING)) {
+      for (const field of fields) field.form?.reset();
+      return true;
+    }
+    if (this.margin.list.contains(fields[0])) this.margin.showList(true);
+    fields[0].closest("details")?.setAttribute("open", "");
+    fields[0].focus();
+    return false;
   }
 
   async fetchCards() {
