@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
 from pknd.library.editing.ranks import Key
+from pknd.storage.store.records.places import FRONT_NAMES
 
 _MOST_LINE_CHARS = 2000
 _HEADING_LEVELS = 6
@@ -82,7 +83,8 @@ def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, 
         counts = Counter(path for folder in inner for path in trail(folder))
         whole = [path for path, count in counts.items() if count == len(inner) == totals[path]]
         if spot and spot.is_front:
-            found.setdefault(spot.folder, one.label)
+            # "Home" tells the page's role, and nothing about its folder.
+            found.setdefault(spot.folder, "" if one.label.casefold() in FRONT_NAMES else one.label)
         elif free := [path for path in whole if path != TOP and path not in found]:
             found[free[0]] = one.label
     return {path: label for path, label in found.items() if path != TOP and label}

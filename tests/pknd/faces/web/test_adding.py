@@ -161,8 +161,8 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
         other = {"hr/pay.md": "# Pay rises\n\nIn May.\n", "hr/hours.md": "# Opening\n\nAt eight.\n"}
         address, plan = await drop(anns, "circle=aero", other)
         assert "newer versions of these" in plan
-        assert "Nothing is shared yet" in await confirm(anns, address, into="shop")
-        await confirm(anns, address, into="shop")
+        assert "press Import again" in await confirm(anns, address, into="shop")
+        assert "press Import again" not in await confirm(anns, address, into="shop")
         assert (await places(ben)).items() > first.items() and "/shop/Opening" in await places(ben)
 
         # The same files for other readers leave the team's pages alone.

@@ -143,7 +143,7 @@ async def _decide(request: web.Request) -> web.StreamResponse:
         if act == "import" and upload.summary is not None and wanted.folder == before.folder:
             continues, widen = field(fields, "continue") == "yes", bool(field(fields, "widen"))
             wanted = replace(wanted, dry_run=False, continues=continues, widen=widen)
-        upload.item = None
+        upload.item, upload.is_held_back = None, act == "import" and wanted.dry_run
         uploads.run(key, wanted, request)
     return go_to(request.path)
 

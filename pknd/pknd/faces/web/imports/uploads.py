@@ -49,6 +49,8 @@ class Upload:
     item: str | None = None
     lacks_hidden_files: bool = False
     """The browser has left out the files of a folder whose names begin with a dot."""
+    is_held_back: bool = False
+    """The user asked for the import, and got the plan for another folder first."""
     work: asyncio.Task[None] | None = None
     progress: Progress | None = None
     summary: ImportSummary | None = None
