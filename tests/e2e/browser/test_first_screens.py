@@ -122,7 +122,7 @@ def test_a_backup_returns_and_the_lost_computer_is_removed(chromium: Browser, tm
         page.wait_for_load_state()
         page.set_input_files("[type=file]", backup)
         expect(page.get_by_label("Another computer")).to_be_checked()
-        for typed, answer in ((words + "xx", "Word 24"), (words, "2 pages of yours")):
+        for typed, answer in ((words + "xx", "Word 24"), (words, "2 of your pages")):
             page.get_by_label("24 recovery words").fill(typed)
             press(page, "Restore")
             sees(page, answer)

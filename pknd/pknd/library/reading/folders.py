@@ -70,13 +70,14 @@ class TrashPlan(NamedTuple):
 
 
 class TrashedFolder(NamedTuple):
-    """`named` has the ids and titles of the first of its `pages`."""
+    """`named` has the ids and titles of the first of its `pages` and `files`."""
 
     key: str
     circle: str | None
     path: str
     label: str
     pages: int
+    files: int
     named: list[tuple[str, str]]
     trashed: int
     trashed_by: Contributor | None
@@ -217,15 +218,20 @@ class Folders:
 
     def _described(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
         view, first = self._publisher.people, state_of(db, items[-1])
-        pages = [item for item in reversed(items) if not is_blank_front(db, item)]
+        held = [item for item in reversed(items) if not is_blank_front(db, item)]
+        is_file = (
+            "SELECT kind = 'file' FROM record WHERE rowid = (SELECT record FROM item_state WHERE item = ?)"
+        )
+        files = sum(db.execute(is_file, (item,)).fetchone()[0] for item in held)
         folder = batch_folder(db, first)
         return TrashedFolder(
             key,
             first.circle and audience_label(view, first.circle),
             folder.path,
             folder.label,
-            len(pages),
-            [(cid_text(item), state_of(db, item).wording.title) for item in pages[:_MOST_NAMED]],
+            len(held) - files,
+            files,
+            [(cid_text(item), state_of(db, item).wording.title) for item in held[:_MOST_NAMED]],
             first.trash.time,
             trasher(first, view),
         )

@@ -13,6 +13,7 @@ from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, digest, field, go_to
+from pknd.library.reading.folders import TrashedFolder
 
 
 def routes() -> list[web.RouteDef]:
@@ -78,7 +79,7 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
         raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase a folder", "ask one")
     wanted, shown = RetractRequest(tuple(map(cid_text, items)), others=True), digest(sorted(items))
     sure = field(fields, "sure") if field(fields, "shown") == shown else ""
-    return await _answer(request, wanted, sure=sure, shown=shown)
+    return await _answer(request, wanted, sure=sure, shown=shown, folder=folder)
 
 
 async def _erase_words(request: web.Request) -> web.StreamResponse:
@@ -99,7 +100,12 @@ async def _erase_words(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer(
-    request: web.Request, wanted: RetractRequest, *, sure: str, shown: str = ""
+    request: web.Request,
+    wanted: RetractRequest,
+    *,
+    sure: str,
+    shown: str = "",
+    folder: TrashedFolder | None = None,
 ) -> web.StreamResponse:
     face = request.app[FACE]
     summary = await _run(
@@ -116,6 +122,7 @@ async def _answer(
         "erase.html",
         circle=circle,
         plan=summary,
+        folder=folder,
         shown=shown or summary.shown,
         words=wanted.words,
         inside=wanted.inside_words,
