@@ -289,3 +289,47 @@ async def test_a_note_in_the_trash_keeps_a_picture_that_gets_fewer_readers(tmp_p
         await restore(browser)
         [picture] = re.findall(r"pkn:(\w+)", (await seen(daemon, diary)).text or "")
         assert (await seen(daemon, picture)).audience == "private"
+
+
+@pytest.mark.slow
+async def test_a_folder_moves_whole_and_merges_only_after_a_yes(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await add(ann, "Leave")
+        await add(ann, "Minutes", "archive")
+
+        async def move(path: str, **typed: str) -> str:
+            address = f"/move?circle=aero&path={path}"
+            [form] = part_of((await browser.get(address))[1], "main").forms
+            return (await browser.send(address, **dict(form.form_values()) | typed))[1]
+
+        async def folders() -> set[str]:
+            return {
+                one.path for one in (await ann.daemon.library.collections.tree(TreeRequest("aero"))).folders
+            }
+
+        await move("/hr", parent="Archive")
+        assert "would merge" not in await move("/archive/hr", title="People")
+        assert await folders() == {"/archive", "/archive/hr"}
+        await move("/archive/hr", parent="")
+        assert "cannot be a folder" in await move("/hr", name="..")
+        assert "would merge" in await move("/hr", name="archive")
+        assert "would merge" in await move("/hr", name="", merge="/archive")
+        assert await folders() == {"/archive", "/hr"}
+        await move("/hr", name="archive", merge="/archive")
+        assert await folders() == {"/archive"} and await titles(ann) == {"Leave", "Minutes"}
+
+
+@pytest.mark.slow
+async def test_an_imported_folder_has_its_name_and_counts_until_it_is_erased(tmp_path: Path) -> None:
+    files = {
+        "SUMMARY.md": "* [Home](README.md)\n* [Pay](pay.md)\n",
+        "README.md": "# Home\n\nWelcome.\n",
+        "pay.md": "# Pay\n",
+        "rates.csv": "a,b\n1,2\n",
+    }
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await imported(ann, write(tmp_path / "book", files), audience="aero", folder="hr")
+        await trash(browser)
+        assert "3 pages and 1 file" in part_of((await browser.get("/trash"))[1], "main").text_content()
+        plan = part_of((await browser.get(await erasing(browser)))[1], "main").text_content()
+        assert "The folder “HR” holds 3 pages and 1 file." in plan

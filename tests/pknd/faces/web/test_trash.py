@@ -89,8 +89,16 @@ async def test_a_folder_reaches_a_section_by_move(tmp_path: Path) -> None:
         await browser.send(f"/move?item={item}", folder="hr/pay")
         await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
         assert '<option value="board">' in (await browser.get(move))[1]
-        form = {"move": "yes", "circle": "aero", "to": "board", "path": "/hr/pay", "folder": "hr/pay"}
+        form = {
+            "move": "yes",
+            "circle": "aero",
+            "to": "board",
+            "path": "/hr/pay",
+            "parent": "old",
+            "name": "pay",
+        }
         [plan] = re.findall(r'name="plan" value="(.*?)"', (await browser.send(move, **form))[1])
         assert (await seen(ann.daemon, item)).audience == "aero"
         assert (await browser.send("/folder/readers", plan=plan, **form))[0] == 200
+        assert (await browser.get("/folder?circle=board&path=/old/pay"))[0] == 200
         assert (await seen(ann.daemon, item)).audience == "board"

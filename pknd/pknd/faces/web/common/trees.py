@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Mapping
 from functools import lru_cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
-from pknd.faces.web.face import Face, Near
+from pknd.faces.web.face import Face, Near, field
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Entry, Folder
 
@@ -99,6 +100,11 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
             ]
             found = alike[0] if len(alike) == 1 else found
     return found
+
+
+async def new_folder_path(face: Face, circle: str | None, form: Mapping[str, Any]) -> str:
+    """Read where the form "Rename or move" puts a folder."""
+    return typed_path(f"{await folder_meant(face, circle, field(form, 'parent'))}/{field(form, 'name')}")
 
 
 async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:

@@ -15,7 +15,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, tree_around
+from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, new_folder_path, tree_around
 from pknd.faces.web.face import FACE, Face, digest, field
 
 
@@ -84,7 +84,9 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
 
 async def _change_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
+    fields = dict(await face.form(request))
+    if "parent" in fields:
+        fields["folder"] = (await new_folder_path(face, field(fields, "to"), fields))[1:]
     path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
     try:
         done, is_done = await _if_confirmed(face, path, wanted, fields)

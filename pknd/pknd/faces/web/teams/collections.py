@@ -14,9 +14,9 @@ from aiohttp import web
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest, UnmovedItem
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import TreeView, folder_meant
+from pknd.faces.web.common.trees import TreeView, folder_meant, new_folder_path
 from pknd.faces.web.common.words import sentence
 from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
 from pknd.faces.web.news.watching import folder_bell
@@ -142,6 +142,8 @@ async def _move(request: web.Request) -> web.StreamResponse:
     if item and folder and "viewed" not in form:
         moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
         folder = await folder_meant(face, moved.audience, folder)
+    elif "parent" in form:
+        folder = await new_folder_path(face, wanted.circle, form)
     move = MoveRequest(
         folder,
         item,
@@ -155,6 +157,10 @@ async def _move(request: web.Request) -> web.StreamResponse:
         mine=wanted.circle is None and (not item or "author" in request.query or "viewed" in form),
     )
     try:
+        if "parent" in form and folder and folder != typed_path(wanted.folder):
+            there = TreeView(await collections.branch(replace(wanted, folder=folder, limit=1)), near)
+            if there.folder.children and field(form, "merge") != folder:
+                return await _move_form(request, status=409, merges=there, typed=form)
         async with aclosing(collections.move(move)) as steps:
             [done] = [step async for step in steps if isinstance(step, MoveSummary)]
     except DomainError as error:
