@@ -83,7 +83,8 @@ def comments_of(
             distance=view.distance(author, record.audience),
             voucher=None if voucher in (None, author) else did_key(voucher),
             edited=None if record.id == name else record.time,
-            in_circle=record.audience in view.circles,
+            in_circle=record.audience in view.circles
+            or (record.audience in view.left and author in view.met_in),
             mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
             quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,

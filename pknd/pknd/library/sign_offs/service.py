@@ -222,7 +222,9 @@ class SignOffs:
                 raise DomainError(ErrorCode.NOT_YOURS, "only writers and admins can ask others to read")
             if not ledger.text(base).is_current:
                 raise DomainError(
-                    ErrorCode.CONFLICT, "this is not the present text", "read that, and ask then"
+                    ErrorCode.CONFLICT,
+                    "the page has a newer version, so nobody is asked yet",
+                    "read it, then ask again",
                 )
             check_secret(note, ledger.state.circle or "")
             return base, _members(ledger, request.people)

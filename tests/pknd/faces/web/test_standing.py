@@ -8,11 +8,14 @@ import pytest
 
 from pkn_cli.output.people import standing
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.remarks import CommentRequest
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, write
 from tests.support.office import circles, open_office
 from tests.support.page import browser_of, part_of
 from tests.support.settling import settle
+from tests.support.wiki import change, wiki
+from tests.support.wiki import page as team_page
 
 pytestmark = pytest.mark.slow
 
@@ -48,6 +51,39 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
             assert "You have left aero" in (await browser.send("/circles/leave", name="aero", sure="yes"))[1]
             await settle()
             assert "You left it" in (await browser.get("/circle?name=aero"))[1]
+
+
+async def test_a_leaver_reads_the_old_comments_and_is_offered_no_signing(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, _, chiara, _ = office.people
+        rota = await team_page(anna, "# Rota\n\nMonday.\n")
+        async with browser_of(chiara.daemon) as browser:
+            await browser.send(f"/items/{rota}/sign", base=rota)
+            await change(anna, rota, "Monday", "Friday")
+            await anna.daemon.library.remarks.comment(rota, CommentRequest("From May on."))
+            await settle()
+            assert "I have read this" in (await browser.get(f"/items/{rota}"))[1]
+            await circles(anna).remove("aero", CircleRequest((key(chiara),)))
+            await settle()
+            _, page = await browser.get(f"/items/{rota}")
+            assert "From May on." in page and "whom you do not know" not in page
+            assert "I have read this" not in page + (await browser.get(f"/items/{rota}/since"))[1]
+
+
+async def test_a_request_to_read_a_changed_page_returns_with_its_words(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
+        rota = await team_page(ann, "# Rota\n\nMonday.\n")
+        await change(ben, rota, "Monday", "Friday")
+        await settle()
+        address = f"/items/{rota}/ask"
+        _, page = await browser.send(address, base=rota, note="Soon, please.", person=key(ben))
+        assert "nobody is asked yet" in page
+        [form] = part_of(page, "main").forms
+        await browser.send(address, **dict(form.form_values()))
+        await settle()
+        async with browser_of(ben.daemon) as his:
+            assert "Soon, please." in (await his.get(f"/items/{rota}"))[1]
+        assert "You asked Ben to read" in (await browser.get(f"/items/{rota}"))[1]
 
 
 async def test_a_section_says_who_removed_its_former_member(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import date, datetime
 from functools import partial
+from typing import Any
 from urllib.parse import quote
 
 from aiohttp import web
@@ -119,7 +120,7 @@ async def _changes(
     )
 
 
-async def _asking(request: web.Request) -> web.StreamResponse:
+async def _asking(request: web.Request, **refused: Any) -> web.StreamResponse:
     face, item = request.app[FACE], await _item(request, fetch=True)
     if item.sign_offs is None or not item.sign_offs.may_ask:
         raise DomainError(ErrorCode.NOT_YOURS, "only a team's writers and admins can ask others to read")
@@ -133,6 +134,7 @@ async def _asking(request: web.Request) -> web.StreamResponse:
         earlier=next(earlier, None),
         again=bool(again),
         today=_today(request).isoformat(),
+        **refused,
     )
 
 
@@ -146,7 +148,10 @@ async def _ask(request: web.Request) -> web.StreamResponse:
         again="again" in fields,
         shown=tuple(field(fields, "base").split()),
     )
-    written = await face.services.sign_offs.ask(request.match_info["item"], wanted)
+    try:
+        written = await face.services.sign_offs.ask(request.match_info["item"], wanted)
+    except DomainError as error:
+        return await _asking(request, status=422, refusal=error, typed=wanted)
     return _to_record(request, written)
 
 
