@@ -139,7 +139,7 @@ def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
     with closing(Visit(chromium, bruno)) as visit:
         page = visit.page
         page.get_by_role("link", name="Start or join a team").first.click()
-        page.get_by_label("The link that you got").fill(link)
+        page.get_by_label("The invitation").fill(link)
         page.get_by_role("button", name="Join", exact=True).click()
         page.get_by_label("Shared folder").fill(str(drive))
         page.get_by_role("button", name="Join", exact=True).click()

@@ -13,6 +13,11 @@ for (const type of ["click", "focusin"]) {
     for (const menu of openMenus()) menu.open = target instanceof Node && menu.contains(target);
   });
 }
+// A download leaves the view as it is.
+document.addEventListener("submit", ({ target }) => {
+  if (!(target instanceof Element && target.matches("[data-download]"))) return;
+  for (const menu of openMenus()) menu.open = false;
+});
 
 addEventListener(
   "keydown",
