@@ -274,3 +274,12 @@ async def test_new_things_go_to_the_team_that_the_user_is_in(anna: Inside, brows
         await browser.get(address)
         await browser.get("/search?q=resin")
         assert await readers() == {wanted}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("tree", ["circle=aero", ""])
+async def test_a_folder_shows_the_name_that_was_typed_for_its_import(tmp_path: Path, tree: str) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        address, _ = await drop(browser, tree, {"book/README.md": "# Welcome\n\nHello.\n"})
+        await confirm(browser, address, into="Handbook")
+        assert "Open Handbook" in await confirm(browser, address, into="Handbook")

@@ -134,6 +134,8 @@ async def _decide(request: web.Request) -> web.StreamResponse:
             return await _new_version(request, key, upload.item)
         typed = await folder_meant(face, upload.circle, field(fields, "into").strip())
         into = given_folder(typed or None) if "into" in fields else before.folder
+        if (into or "").strip("/") != (before.folder or ""):
+            upload.names_folder = not (await _tree(face, upload.circle, into or TOP)).folder.children
     except DomainError as error:
         return await _show(request, 422, error)
     if not upload.is_busy:

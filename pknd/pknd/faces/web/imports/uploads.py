@@ -15,6 +15,7 @@ from aiohttp import BadContentDispositionHeader, BodyPartReader, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from pkn_protocol import amounts
+from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.errors import ErrorBody, ErrorCode
 from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
 from pkn_protocol.values import dataclass
@@ -24,6 +25,7 @@ from pknd.base.threads import over
 from pknd.faces.control.replies import CLOSE_SECONDS, explained
 from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, Face
 from pknd.library.publishing.uploads import name_on_disk
+from pknd.storage.store.records.folder_names import readable_name
 
 MOST_FILES, MOST_BYTES = 50_000, 8 * 1000**3
 """More belongs to `pkn import`, which needs no copy."""
@@ -51,6 +53,8 @@ class Upload:
     """The browser has left out the files of a folder whose names begin with a dot."""
     is_held_back: bool = False
     """The user asked for the import, and got the plan for another folder first."""
+    names_folder: bool = False
+    """The user has typed the name of a new folder."""
     work: asyncio.Task[None] | None = None
     progress: Progress | None = None
     summary: ImportSummary | None = None
@@ -119,11 +123,22 @@ class Uploads:
                         upload.progress = step
                     else:
                         upload.summary = step
+            if upload.names_folder and wanted.folder and not wanted.dry_run:
+                await self._show_name(upload.circle, wanted.folder)
         except Exception as error:
             upload.trouble = explained(error, request)
         finally:
             if not wanted.dry_run:
                 await _whole(work.uploads.remove(upload.folder, [Path(one) for one in wanted.paths]))
+
+    async def _show_name(self, circle: str | None, path: str) -> None:
+        """Title a folder by its name, if it has taken the title of its front page."""
+        collections, name = self._face.services.collections, path.rpartition("/")[2]
+        [folder] = await collections.levels([TreeRequest(circle, folder=path, limit=1)])
+        if folder and folder.children and folder.label != readable_name(name):
+            titling = MoveRequest(folder=path, circle=circle, title=readable_name(name), mine=circle is None)
+            async for _ in collections.move(titling):
+                pass
 
     def _expire_later(self, key: str) -> None:
         def expire() -> None:
