@@ -312,6 +312,11 @@ async def test_a_folder_moves_whole_and_merges_only_after_a_yes(tmp_path: Path) 
         assert await folders() == {"/archive", "/archive/hr"}
         await move("/archive/hr", parent="")
         assert "cannot be a folder" in await move("/hr", name="..")
+        assert "inside itself" in await move("/hr", parent="People")
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
+        assert "is a restricted section" in await move("/hr", parent="Board")
+        _, page = await browser.send("/write", text="Salaries", to="aero", folder="board/pay")
+        assert "is a restricted section" in page and "Salaries" in page
         assert "would merge" in await move("/hr", name="archive")
         assert "would merge" in await move("/hr", name="", merge="/archive")
         assert await folders() == {"/archive", "/hr"}

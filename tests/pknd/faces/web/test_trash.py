@@ -98,6 +98,7 @@ async def test_a_folder_reaches_a_section_by_move(tmp_path: Path) -> None:
             "name": "pay",
         }
         [plan] = re.findall(r'name="plan" value="(.*?)"', (await browser.send(move, **form))[1])
+        assert "plan has changed" in (await browser.send("/folder/readers", plan="older", **form))[1]
         assert (await seen(ann.daemon, item)).audience == "aero"
         assert (await browser.send("/folder/readers", plan=plan, **form))[0] == 200
         assert (await browser.get("/folder?circle=board&path=/old/pay"))[0] == 200

@@ -9,9 +9,11 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
 from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
+from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face, Near, field
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Entry, Folder
@@ -83,7 +85,11 @@ class TreeView:
 
 
 async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
-    """Find the team's folder that a user typed as the tree shows it: by titles, and in any letter case."""
+    """Find the team's folder that a user typed as the tree shows it: by titles, and in any letter case.
+
+    Raises:
+        DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
+    """
     collections, path = face.services.collections, typed_path(typed)
     if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
         return typed
@@ -98,8 +104,20 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
                 for one in below
                 if name.casefold() in (one.label.casefold(), posixpath.basename(one.path).casefold())
             ]
+            if not alike and posixpath.dirname(found) == TOP:
+                _check_is_no_section(face, circle, name)
             found = alike[0] if len(alike) == 1 else found
     return found
+
+
+def _check_is_no_section(face: Face, team: str, name: str) -> None:
+    sections = next((one.sections for one in face.services.collections.teams() if one.name == team), ())
+    if name.casefold() in map(str.casefold, sections):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"“{name}” is a restricted section, but everyone in {team} could read a folder of that name",
+            "choose the section itself or another folder, or first make this one with “New folder”",
+        )
 
 
 async def new_folder_path(face: Face, circle: str | None, form: Mapping[str, Any]) -> str:

@@ -63,13 +63,15 @@ async def _write(request: web.Request) -> web.StreamResponse:
             raise DomainError(ErrorCode.BAD_REQUEST, "There is nothing to publish yet.")
         if sheet.files:
             await asyncio.to_thread(_check_same_readers, sheet.text, audience)
+        # A refused folder must not leave the files published.
+        folder = await folder_meant(face, audience, sheet.values["folder"])
         text = await sheet.attach(audience)
         is_for_circle = any(one.name == audience for one in await face.circles())
         wanted = PublishRequest(
             text=text if text.strip() else sheet.title,
             title=sheet.title or await asyncio.to_thread(_title_from_words, sheet),
             tags=sheet.tags,
-            folder=await folder_meant(face, audience, sheet.values["folder"]) or None,
+            folder=folder or None,
             kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",

@@ -75,7 +75,7 @@ async def _open_folder(request: web.Request) -> web.StreamResponse:
 
 async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move")}
+    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move", "plan")}
     circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
     wanted = TreeRequest(typed["circle"] or None, folder=typed["path"] or TOP, limit=SIDEBAR_ROWS)
     tree = TreeView(await face.services.collections.branch(wanted), await face.speakers())
@@ -85,10 +85,10 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
 async def _change_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = dict(await face.form(request))
-    if "parent" in fields:
-        fields["folder"] = (await new_folder_path(face, field(fields, "to"), fields))[1:]
-    path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
     try:
+        if "parent" in fields:
+            fields["folder"] = (await new_folder_path(face, field(fields, "to"), fields))[1:]
+        path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
         done, is_done = await _if_confirmed(face, path, wanted, fields)
     except DomainError as error:
         return await _show_folder(request, fields, status=422, trouble=error)

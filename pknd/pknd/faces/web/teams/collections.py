@@ -13,8 +13,9 @@ from aiohttp import web
 
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest, UnmovedItem
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.records.paths import TOP, typed_path
+from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, folder_meant, new_folder_path
 from pknd.faces.web.common.words import sentence
@@ -137,15 +138,8 @@ async def _move(request: web.Request) -> web.StreamResponse:
     near = await face.speakers()
     wanted, collections = folder_request(request.query, near), face.services.collections
     side, _, neighbour = field(form, "position").partition(":")
-    folder = field(form, "folder") if "folder" in form else None
-    # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
-    if item and folder and "viewed" not in form:
-        moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
-        folder = await folder_meant(face, moved.audience, folder)
-    elif "parent" in form:
-        folder = await new_folder_path(face, wanted.circle, form)
     move = MoveRequest(
-        folder,
+        None,
         item,
         request.query.get("path"),
         wanted.circle,
@@ -157,11 +151,12 @@ async def _move(request: web.Request) -> web.StreamResponse:
         mine=wanted.circle is None and (not item or "author" in request.query or "viewed" in form),
     )
     try:
+        folder = await _destination(face, item, wanted, form)
         if "parent" in form and folder and folder != typed_path(wanted.folder):
             there = TreeView(await collections.branch(replace(wanted, folder=folder, limit=1)), near)
             if there.folder.children and field(form, "merge") != folder:
                 return await _move_form(request, status=409, merges=there, typed=form)
-        async with aclosing(collections.move(move)) as steps:
+        async with aclosing(collections.move(replace(move, to=folder))) as steps:
             [done] = [step async for step in steps if isinstance(step, MoveSummary)]
     except DomainError as error:
         if "viewed" in form:
@@ -176,6 +171,21 @@ async def _move(request: web.Request) -> web.StreamResponse:
     if item:
         return face.saved(request, f"/items/{quote(item, safe='')}", warnings)
     return face.saved(request, (await first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+
+
+async def _destination(face: Face, item: str | None, old: TreeRequest, form: Mapping[str, Any]) -> str | None:
+    """Read an item's new folder, or a folder's new path."""
+    if "parent" in form:
+        path = await new_folder_path(face, old.circle, form)
+        if typed_path(old.folder) in trail(path)[1:-1]:
+            raise DomainError(ErrorCode.BAD_REQUEST, "a folder cannot go inside itself", "choose another one")
+        return path
+    folder = field(form, "folder") if "folder" in form else None
+    # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
+    if item and folder and "viewed" not in form:
+        moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
+        return await folder_meant(face, moved.audience, folder)
+    return folder
 
 
 def left_behind(left: Sequence[UnmovedItem]) -> list[str]:
