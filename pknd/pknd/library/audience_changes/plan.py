@@ -14,6 +14,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, short_id
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_target
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
@@ -167,6 +168,7 @@ def plan_audience_change(
     stated = {cid for one in item.heads for cid in linked_ids(db, one.record)}
     targets: dict[str, bytes] = {}
     unreadable: dict[Cid, Held] = {}
+    team = followed_team(people.circles.get(now))  # A section's people are in its team too.
     for href, cid in linked.items():
         targets[href] = ITSELF if cid == old else cid
         if cid == old or cid in along or (cid in stated and not is_wider):
@@ -175,7 +177,7 @@ def plan_audience_change(
             targets[href] = short_id(cid)
         elif (target := current_version(db, cid)) is None:
             targets[href] = _by_name(href)
-        elif loses_readers(now, target.record.audience or PUBLIC, people):
+        elif (readers := target.record.audience or PUBLIC) != team and loses_readers(now, readers, people):
             unreadable[cid] = target
             # An own draft may follow later. Of a circle's items the new readers get not even an id.
             is_draft = is_own(other := state_of(db, cid), people.me) and other.circle is None

@@ -11,6 +11,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.teams.sections import followed_team
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import Origin, name_in_link, origin_in
 from pknd.social.trust.audiences import readers_in_words, widens
@@ -62,6 +63,8 @@ def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
     audience, owner = target.audience or PUBLIC, target.begun_by
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):
+        return None
+    if audience == followed_team(view.circles.get(origin.audience)):
         return None
     # Each person has trusted people of their own, and only the user's are known here.
     are_known = origin.audience != PUBLIC and (writer == view.me or name_in(origin.audience) is not None)

@@ -10,6 +10,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from tests.support.authoring import seen, text_of
+from tests.support.folders import imported, items, write
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.wiki import change, page, wiki
@@ -103,3 +104,21 @@ async def test_a_folder_reaches_a_section_by_move(tmp_path: Path) -> None:
         assert (await browser.send("/folder/readers", plan=plan, **form))[0] == 200
         assert (await browser.get("/folder?circle=board&path=/old/pay"))[0] == 200
         assert (await seen(ann.daemon, item)).audience == "board"
+
+
+@pytest.mark.slow
+async def test_a_page_in_a_section_keeps_its_links_to_the_team(tmp_path: Path) -> None:
+    files = {"pay.md": "# Pay\n\nSee [the rules](trips/rules.md).\n", "trips/rules.md": "# Travel\n"}
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
+        await imported(ann, write(tmp_path / "book", files), audience="aero", pages=True)
+        pay, travel = [(await items(ann))[title][0].item for title in ("Pay", "Travel")]
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest(("Ben",)))
+        _, shown = await browser.send(f"/items/{pay}/readers", to="board")
+        [plan] = re.findall(r'name="plan" value="(.*?)"', shown)
+        await browser.send(f"/items/{pay}/readers", to="board", plan=plan)
+        await settle()
+        moved = await seen(ben.daemon, (await items(ann))["Pay"][0].item)
+        assert moved.audience == "board" and travel in str(moved.links)
+        assert "cannot open" not in shown
+        _, written = await browser.send("/write", to="board", text=f"See [this](pkn:{travel}).")
+        assert travel in written and "may not be able to open" not in written
