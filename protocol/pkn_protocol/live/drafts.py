@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
 from pkn_protocol.patterns import lazy_pattern
@@ -79,15 +78,6 @@ def eraser(
         return _WORD.sub(lambda word: GAP if word[0].casefold() in gone else word[0], pattern.sub(GAP, text))
 
     return clean
-
-
-def without_copies(merged: str, start: str, present: str, survivor: str) -> str:
-    """Keep a late edit's new lines once. An admin has copied them to another place of `survivor`."""
-    lines = merged.split("\n")
-    counts = [Counter(one.split("\n")) for one in (start, present, survivor, merged)]
-    last = {line: at for at, line in enumerate(lines) if [one[line] for one in counts] == [0, 1, 1, 2]}
-    kept = [line for at, line in enumerate(lines) if last.get(line) != at or not _WORD.search(line)]
-    return merged if kept == lines else "\n".join(kept).rstrip("\n") + "\n"
 
 
 def cleaned_like(start: Content | None, present: Content, saved: Content) -> Content:

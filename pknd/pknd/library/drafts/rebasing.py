@@ -9,7 +9,7 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from pkn_protocol.live.batches import clock_in, covers, is_from
-from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words, without_copies
+from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
@@ -190,9 +190,6 @@ class Rebasing:
         is_shared = point_of(draft).has_company or any(one.writers for one in late)
         merged = merge_draft(*texts, has_risen=has_risen, is_shared=is_shared)
         clean = eraser(*texts, has_risen=has_risen, is_shared=is_shared)
-        if start is not None and len(late) < len(draft.late):
-            text = without_copies(merged.text, clean(start.text), clean(texts[1].text), texts[2].text)
-            merged = replace(merged, text=text)
         return replace(merged, text=with_comments_of(clean(present.text), merged.text, now.media_type))
 
 

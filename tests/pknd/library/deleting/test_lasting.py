@@ -358,16 +358,16 @@ async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp
 
 
 @pytest.mark.slow
-async def test_a_late_line_that_an_admin_copied_stands_once_in_its_draft(tmp_path: Path) -> None:
+async def test_a_late_draft_loses_no_line_that_an_admin_wrote_too(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as people:
         ann, ben = people
         item = await page(ann, f"{TEXT}\nThe end.\n")
         async with unaware_of(erase_words(ann), people, ben):
             await change(ben, item, "Ask at", "Ring first.\n\nAsk at")
-        await change(ann, item, "The end.", "The end.\n\nRing first.")
+        await change(ann, item, "The end.", "The end.\n\n## Gate\n\nRing first.")
         await erase_words(ann)
+        await settle()
 
         [draft] = (await ben.daemon.library.drafts.listed()).drafts
-        assert draft.text
-        assert draft.text.count("Ring first.") == 1 and "qqsesame7" not in draft.text
-        assert "Ring first.\n\nAsk at" in draft.text and "The end." in draft.text
+        assert draft.text and "qqsesame7" not in draft.text
+        assert "Ring first.\n\nAsk at" in draft.text and "## Gate\n\nRing first." in draft.text
