@@ -317,7 +317,11 @@ async def test_a_folder_moves_whole_and_merges_only_after_a_yes(tmp_path: Path) 
         assert "is a restricted section" in await move("/hr", parent="Board")
         _, page = await browser.send("/write", text="Salaries", to="aero", folder="board/pay")
         assert "is a restricted section" in page and "Salaries" in page
-        assert "would merge" in await move("/hr", name="archive")
+        assert "is a restricted section" in await move("/hr", name="board")
+        assert "merges the folder" not in await move("/hr", to="board")
+        await add(ann, "Pay", to="board")
+        assert "merges the folder" in await move("/hr", to="board")
+        assert "would merge" in await move("/hr", name="Archive")
         assert "would merge" in await move("/hr", name="", merge="/archive")
         assert await folders() == {"/archive", "/hr"}
         await move("/hr", name="archive", merge="/archive")

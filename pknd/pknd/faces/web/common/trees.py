@@ -120,9 +120,11 @@ def _check_is_no_section(face: Face, team: str, name: str) -> None:
         )
 
 
-async def new_folder_path(face: Face, circle: str | None, form: Mapping[str, Any]) -> str:
-    """Read where the form "Rename or move" puts a folder."""
-    return typed_path(f"{await folder_meant(face, circle, field(form, 'parent'))}/{field(form, 'name')}")
+async def new_folder_path(face: Face, circle: str | None, form: Mapping[str, Any], old: str = "") -> str:
+    """Read where the form "Rename or move" puts a folder. Its `old` name may get a new spelling."""
+    typed = typed_path(f"{await folder_meant(face, circle, field(form, 'parent'))}/{field(form, 'name')}")
+    meant = await folder_meant(face, circle, typed)
+    return typed if meant == old else meant
 
 
 async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:

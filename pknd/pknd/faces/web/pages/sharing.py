@@ -92,12 +92,15 @@ async def _change_folder(request: web.Request) -> web.StreamResponse:
         done, is_done = await _if_confirmed(face, path, wanted, fields)
     except DomainError as error:
         return await _show_folder(request, fields, status=422, trouble=error)
+    new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2])
     if not is_done:
-        return await _show_folder(request, fields, done=done)
+        [there] = await face.services.collections.levels(
+            [TreeRequest(wanted.audience, folder=new_path, limit=1)]
+        )
+        return await _show_folder(request, fields, done=done, there=there)
     notes = [f'"{one.title}" stays: {one.reason}' for one in done.left]
     notes += dict.fromkeys(warning for one in done.moved for warning in one.warnings)
-    new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2]) if done.moved else TOP
-    place = {"circle": wanted.audience, "path": new_path}
+    place = {"circle": wanted.audience, "path": new_path if done.moved else TOP}
     return face.saved(request, f"/folder?{urlencode(place)}", notes)
 
 

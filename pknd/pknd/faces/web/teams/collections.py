@@ -176,7 +176,7 @@ async def _move(request: web.Request) -> web.StreamResponse:
 async def _destination(face: Face, item: str | None, old: TreeRequest, form: Mapping[str, Any]) -> str | None:
     """Read an item's new folder, or a folder's new path."""
     if "parent" in form:
-        path = await new_folder_path(face, old.circle, form)
+        path = await new_folder_path(face, old.circle, form, typed_path(old.folder))
         if typed_path(old.folder) in trail(path)[1:-1]:
             raise DomainError(ErrorCode.BAD_REQUEST, "a folder cannot go inside itself", "choose another one")
         return path
