@@ -21,6 +21,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
 from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import shown_level
 
 _MOST_MOVES = 16
 
@@ -55,11 +56,11 @@ class Rebasing:
             versions = (max(made, key=lambda cid: sum(clocks[cid].values())),)
         if (versions == base.versions and base.content is not None) or not (text := self._text(versions)):
             return base
-        level = page.state.level if is_current or base.content is None else base.level
+        level = page.level if is_current or base.content is None else base.level
         return Base(base.item, versions, level, self._content(text))
 
     def brought_up(self, draft: PrivateDraft, base: Base) -> tuple[PrivateDraft, Fate]:
-        page, state = self.page, self.page.state
+        page, state, level = self.page, self.page.state, self.page.level
         if (origin := origin_of(draft)) is not None and not held_versions(self._db, origin.versions):
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
             base = origin
@@ -68,15 +69,16 @@ class Rebasing:
             if (new := self._successor()) is None:
                 return draft, Fate.WAITS if page.is_arriving else Fate.ENDED
             state, cause = state_of(self._db, new), Cause.MOVED
+            level = shown_level(self._db, state)
         elif self._is_outdated(base) or self._was_copied(draft, base):
-            if state.cleaned > state.level:
+            if state.cleaned > level:
                 return draft, Fate.WAITS
-            cause = Cause.ERASED if state.level > base.level else Cause.DROPPED
+            cause = Cause.ERASED if level > base.level else Cause.DROPPED
         else:
-            return self._after_publishing(draft, replace(base, level=state.level)), Fate.STANDS
+            return self._after_publishing(draft, replace(base, level=level)), Fate.STANDS
         if (now := read_wording(self._db, self._files, state.wording)) is None:
             return draft, Fate.WAITS
-        has_risen = max(page.state.cleaned, state.level) > base.level
+        has_risen = max(page.state.cleaned, level) > base.level
         if (since := point_of(draft).since) is not None:
             shared = self._merged(
                 draft, base.content, replace(draft.present, text=since), now, has_risen=has_risen
@@ -86,7 +88,7 @@ class Rebasing:
         stays = cause is not Cause.MOVED and draft.cause in (Cause.MOVED, Cause.LATE)
         merged = replace(
             with_note(draft, gone=True),
-            base=Base(state.item, now.ids, state.level, self._content(now)),
+            base=Base(state.item, now.ids, level, self._content(now)),
             present=self._merged(draft, base.content, draft.present, now, has_risen=has_risen),
             cause=draft.cause if stays else cause,
             late=() if cause is Cause.MOVED else draft.late,
@@ -102,9 +104,9 @@ class Rebasing:
             fields = {"origin": "", "to": ""}
             if self._successor() is None:
                 present = Content(text="\n\n".join(own_words(start, present)))
-        elif state.level > origin.level and (now := read_wording(self._db, self._files, state.wording)):
+        elif self.page.level > origin.level and (now := read_wording(self._db, self._files, state.wording)):
             survivor = self._content(now)
-            fields = {"origin": base_text(Base(state.item, now.ids, state.level, survivor))}
+            fields = {"origin": base_text(Base(state.item, now.ids, self.page.level, survivor))}
             present = present.cleaned(eraser(start, present, survivor, has_risen=True))
         else:
             return draft, Fate.STANDS
@@ -133,7 +135,7 @@ class Rebasing:
         # The editor of a friend's page also starts from waiting edits, which go once they are taken in.
         is_missing = len(held_versions(self._db, base.versions)) < len(base.versions)
         is_missing &= base.content is None or state.circle is not None
-        return is_missing or state.level > base.level or self.page.has_erased(base.versions)
+        return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
     def _was_copied(self, draft: PrivateDraft, base: Base) -> bool:
         """Tell whether an admin copied a late edit's lines and erased it. That raises no level."""
@@ -154,7 +156,7 @@ class Rebasing:
         start = replace(base.content if point.is_ahead else draft.present, text=since)
         return replace(
             draft,
-            base=Base(state.item, now.ids, state.level, self._content(now)),
+            base=Base(state.item, now.ids, self.page.level, self._content(now)),
             present=self._merged(draft, start, draft.present, now, has_risen=False),
             fields={**draft.fields, "live": ""},
         )

@@ -33,6 +33,7 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.private_drafts import Base, Cause, DraftFile, PrivateDraft
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import shown_level
 
 _ENDED_MS = 10 * 60_000
 """Time to remember when a page was first found gone. A tab that comes later waits once more."""
@@ -71,7 +72,7 @@ class Drafts:
         """Describe the text that an editor opens."""
 
         def level(db: sqlite3.Connection) -> int:
-            return state_of(db, item).level if all(time_of(db, cid) for cid in versions) else 0
+            return shown_level(db, state_of(db, item)) if all(time_of(db, cid) for cid in versions) else 0
 
         return Base(item, versions, await self._env.store.read(level), content)
 

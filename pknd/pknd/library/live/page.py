@@ -22,6 +22,7 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import decoded, time_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import shown_level
 
 _MOST_MADE = 64
 ARRIVAL_SECONDS = 10.0
@@ -39,6 +40,8 @@ def is_member(view: PeopleView, circle: str, person: AuthorId) -> bool:
 @value_class
 class Page:
     state: ItemState
+    level: int
+    """The level of the shown text. That of `state` rises before an erasure's text has arrived."""
     made: Mapping[Cid, bytes]
     """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
@@ -98,17 +101,20 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
     every, state = drops_of(db, item), state_of(db, item)
     drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
+    level = shown_level(db, state)
     if not drops:
-        return Page(state, made, frozenset())
+        return Page(state, level, made, frozenset())
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
     older = frozenset(row.number for row in draft_rows(db, item) if row.drops == len(every))
     if state.heads:
-        is_arriving = state.cleaned > state.level or read_wording(db, files, state.wording) is None
+        is_arriving = state.cleaned > level or read_wording(db, files, state.wording) is None
     else:
         is_arriving = any(
             one.about and one.about not in erased and not time_of(db, one.about) for one in drops
         )
-    return Page(state, made, erased - set(state.wording.merged), older, is_arriving and not state.ended)
+    return Page(
+        state, level, made, erased - set(state.wording.merged), older, is_arriving and not state.ended
+    )
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:

@@ -200,6 +200,11 @@ def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -
     return level_after(bases, (held.record for held in records_of(db, state.item)), knowledge(db, state.item))
 
 
+def shown_level(db: sqlite3.Connection, state: ItemState) -> int:
+    """Find the level of the text that readers see. A version that stands in for a head may be below it."""
+    return level_of(db, state, state.wording.merged) if state.wording.awaited else state.level
+
+
 def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> Knowledge:
     """Offer the facts beside an item's records, for one computation."""
     me = OWNER.get(db)
