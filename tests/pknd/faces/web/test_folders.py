@@ -329,6 +329,24 @@ async def test_a_folder_moves_whole_and_merges_only_after_a_yes(tmp_path: Path) 
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("moved", ["page", "folder"])
+async def test_sharing_finds_a_typed_folder_and_refuses_a_section(tmp_path: Path, moved: str) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await add(ann, "Minutes", "old-minutes")
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
+        item = await add(ann, "Pay", to="board")
+        address = f"/items/{item}/readers" if moved == "page" else "/folder/readers"
+        typed = {"circle": "board", "path": "/hr", "to": "aero"}
+        _, page = await browser.send(address, **typed, folder="Board")
+        assert "is a restricted section" in page and 'name="folder" value="Board"' in page
+        _, page = await browser.send(address, **typed, folder="Old minutes")
+        [yes] = part_of(page, "main").xpath(".//*[@name='plan']/@value")
+        await browser.send(address, **typed, folder="Old minutes", plan=yes)
+        tree = await ann.daemon.library.collections.tree(TreeRequest("aero"))
+        assert [one.path for one in tree.folders] == ["/old-minutes"] and "Pay" in await titles(ann)
+
+
+@pytest.mark.slow
 async def test_an_imported_folder_has_its_name_and_counts_until_it_is_erased(tmp_path: Path) -> None:
     files = {
         "SUMMARY.md": "* [Home](README.md)\n* [Pay](pay.md)\n",

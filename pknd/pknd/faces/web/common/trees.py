@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from pkn_protocol.control.collections import TreeRequest
@@ -14,7 +13,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import Face, Near, field
+from pknd.faces.web.face import Face, Near
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Entry, Folder
 
@@ -118,13 +117,6 @@ def _check_is_no_section(face: Face, team: str, name: str) -> None:
             f"“{name}” is a restricted section, but everyone in {team} could read a folder of that name",
             "choose the section itself or another folder, or first make this one with “New folder”",
         )
-
-
-async def new_folder_path(face: Face, circle: str | None, form: Mapping[str, Any], old: str = "") -> str:
-    """Read where the form "Rename or move" puts a folder. Its `old` name may get a new spelling."""
-    typed = typed_path(f"{await folder_meant(face, circle, field(form, 'parent'))}/{field(form, 'name')}")
-    meant = await folder_meant(face, circle, typed)
-    return typed if meant == old else meant
 
 
 async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:

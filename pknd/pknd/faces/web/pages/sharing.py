@@ -15,7 +15,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, new_folder_path, tree_around
+from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, folder_meant, tree_around
 from pknd.faces.web.face import FACE, Face, digest, field
 
 
@@ -60,7 +60,7 @@ async def _change(request: web.Request) -> web.StreamResponse:
     if wanted.audience == field(fields, "circle"):
         wanted = replace(wanted, keep=False)
     try:
-        done, _ = await _if_confirmed(face, ref, wanted, fields)
+        done, _ = await _if_confirmed(face, ref, await _with_folder(face, wanted, fields), fields)
     except DomainError as error:
         return await _show(request, status=422, trouble=error, typed=fields)
     if done.published is None:
@@ -85,10 +85,11 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
 async def _change_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = dict(await face.form(request))
+    if "parent" in fields:
+        fields["folder"] = typed_path(f"{field(fields, 'parent')}/{field(fields, 'name')}")[1:]
+    path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
     try:
-        if "parent" in fields:
-            fields["folder"] = (await new_folder_path(face, field(fields, "to"), fields))[1:]
-        path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
+        wanted = await _with_folder(face, wanted, fields)
         done, is_done = await _if_confirmed(face, path, wanted, fields)
     except DomainError as error:
         return await _show_folder(request, fields, status=422, trouble=error)
@@ -117,10 +118,14 @@ async def _if_confirmed(
     return await change(ref, replace(wanted, confirmed=True, others=planned.erases or wanted.keep)), True
 
 
+async def _with_folder(face: Face, wanted: ReadersRequest, fields: Mapping[str, Any]) -> ReadersRequest:
+    folder = await folder_meant(face, wanted.audience, field(fields, "folder").strip())
+    return replace(wanted, folder=folder or None)
+
+
 def _wanted(fields: Mapping[str, Any]) -> ReadersRequest:
     return ReadersRequest(
         field(fields, "to"),
         kind={"note": Kind.NOTE, "page": Kind.PAGE}.get(field(fields, "kind")),
-        folder=field(fields, "folder").strip() or None,
         keep=bool(field(fields, "keep")),
     )

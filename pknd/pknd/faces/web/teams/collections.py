@@ -17,7 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import TreeView, folder_meant, new_folder_path
+from pknd.faces.web.common.trees import TreeView, folder_meant
 from pknd.faces.web.common.words import sentence
 from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
 from pknd.faces.web.news.watching import folder_bell
@@ -176,7 +176,10 @@ async def _move(request: web.Request) -> web.StreamResponse:
 async def _destination(face: Face, item: str | None, old: TreeRequest, form: Mapping[str, Any]) -> str | None:
     """Read an item's new folder, or a folder's new path."""
     if "parent" in form:
-        path = await new_folder_path(face, old.circle, form, typed_path(old.folder))
+        parent = await folder_meant(face, old.circle, field(form, "parent"))
+        typed = typed_path(f"{parent}/{field(form, 'name')}")
+        if (path := await folder_meant(face, old.circle, typed)) == typed_path(old.folder):
+            return typed  # a new spelling of its name
         if typed_path(old.folder) in trail(path)[1:-1]:
             raise DomainError(ErrorCode.BAD_REQUEST, "a folder cannot go inside itself", "choose another one")
         return path
