@@ -7,8 +7,10 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.drafts import Draft
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.work import RetractRequest
 from tests.support.authoring import seen
 from tests.support.inside import Inside
 from tests.support.machines import befriend
@@ -59,3 +61,12 @@ async def change(person: Inside, item: str, old: str, new: str) -> Published:
     assert shown.text is not None and old in shown.text
     request = EditRequest(text=shown.text.replace(old, new), shown=shown.shown)
     return await person.daemon.library.items.edit(item, request)
+
+
+async def drafts(person: Inside) -> tuple[Draft, ...]:
+    return (await person.daemon.library.drafts.listed()).drafts
+
+
+async def erase(admin: Inside, words: str) -> None:
+    async for _ in admin.daemon.library.items.retract_all(RetractRequest(words=words, circle=CIRCLE)):
+        pass

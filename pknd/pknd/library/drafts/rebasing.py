@@ -11,15 +11,17 @@ from enum import Enum, auto
 from pkn_protocol.live.batches import clock_in, covers, is_from
 from pkn_protocol.live.drafts import Content, eraser, merge_draft, own_words
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.library.contents.hidden_comments import with_comments_of
-from pknd.library.live.page import read_page
+from pknd.library.live.page import read_page, shows_text_before
 from pknd.library.live.point import note_of, point_of, with_note
-from pknd.library.versions.item_text import ItemText, held_versions, read_wording, text_of
+from pknd.library.versions.item_text import ItemText, current_text, held_versions, read_wording, text_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
 from pknd.storage.store.records.audience_changes import later_items
+from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
@@ -70,15 +72,19 @@ class Rebasing:
                 return draft, Fate.WAITS if page.is_arriving else Fate.ENDED
             state, cause = state_of(self._db, new), Cause.MOVED
             level = shown_level(self._db, state)
+        elif state.level > level:
+            # An edit of the stand-in would be late.
+            return draft, Fate.WAITS
         elif self._is_outdated(base) or self._was_copied(draft, base):
-            if state.cleaned > level:
+            if page.is_arriving:
                 return draft, Fate.WAITS
-            cause = Cause.ERASED if level > base.level else Cause.DROPPED
+            stood_in = any(set(one.over) & set(base.versions) for one in self._word_drops())
+            cause = Cause.ERASED if level > base.level or stood_in else Cause.DROPPED
         else:
             return self._after_publishing(draft, replace(base, level=level)), Fate.STANDS
         if (now := read_wording(self._db, self._files, state.wording)) is None:
             return draft, Fate.WAITS
-        has_risen = max(page.state.cleaned, level) > base.level
+        has_risen = max(page.state.cleaned, level) > base.level or self._had_erased_words(base)
         if (since := point_of(draft).since) is not None:
             shared = self._merged(
                 draft, base.content, replace(draft.present, text=since), now, has_risen=has_risen
@@ -102,8 +108,13 @@ class Rebasing:
             return draft, Fate.WAITS
         if self.page.is_gone:
             fields = {"origin": "", "to": ""}
-            if self._successor() is None:
+            if (new := self._successor()) is None:
                 present = Content(text="\n\n".join(own_words(start, present)))
+            elif now := current_text(self._db, self._files, new):
+                has_risen = self._had_erased_words(origin)
+                present = present.cleaned(eraser(start, present, self._content(now), has_risen=has_risen))
+            else:
+                return draft, Fate.WAITS
         elif self.page.level > origin.level and (now := read_wording(self._db, self._files, state.wording)):
             survivor = self._content(now)
             fields = {"origin": base_text(Base(state.item, now.ids, self.page.level, survivor))}
@@ -137,6 +148,13 @@ class Rebasing:
         is_missing &= base.content is None or state.circle is not None
         return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
+    def _had_erased_words(self, base: Base) -> bool:
+        """Ask the drops, since a page that has moved has no level."""
+        return any(set(one.record.replaces) & set(base.versions) for one in self._word_drops())
+
+    def _word_drops(self) -> list[Drop]:
+        return [one for one in drops_of(self._db, self.page.state.item, by_admins=True) if one.cleaned]
+
     def _was_copied(self, draft: PrivateDraft, base: Base) -> bool:
         """Tell whether an admin copied a late edit's lines and erased it. That raises no level."""
         if base.content is None or len(held_versions(self._db, draft.late)) == len(draft.late):
@@ -150,6 +168,7 @@ class Rebasing:
         point, state = point_of(draft), self.page.state
         since = point.since if point.is_ahead else draft.present.text
         is_published = bool(point.clock) and covers(self.page.published, point.clock)
+        is_published = is_published and not shows_text_before(self._db, state, self.page.made)
         now = read_wording(self._db, self._files, state.wording) if is_published else None
         if now is None or since is None or base.content is None:
             return replace(draft, base=base)

@@ -31,6 +31,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import delete_drafts, draft_rows, note_published
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.private_drafts import Base, Cause, DraftFile, PrivateDraft
+from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
@@ -72,7 +73,11 @@ class Drafts:
         """Describe the text that an editor opens."""
 
         def level(db: sqlite3.Connection) -> int:
-            return shown_level(db, state_of(db, item)) if all(time_of(db, cid) for cid in versions) else 0
+            if not all(time_of(db, cid) for cid in versions):
+                return 0
+            state = state_of(db, item)
+            # A stand-in that has outlasted the drop lacks the erased words.
+            return state.level if is_level_proven(db, state) else shown_level(db, state)
 
         return Base(item, versions, await self._env.store.read(level), content)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from pkn_protocol.live.batches import MOST_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
 from pkn_protocol.live.tree import Tree
@@ -102,12 +102,13 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     every, state = drops_of(db, item), state_of(db, item)
     drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
     level = shown_level(db, state)
+    is_arriving = state.cleaned > level or shows_text_before(db, state, (one.about for one in every))
     if not drops:
-        return Page(state, level, made, frozenset())
+        return Page(state, level, made, frozenset(), is_arriving=is_arriving and not state.ended)
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
     older = frozenset(row.number for row in draft_rows(db, item) if row.drops == len(every))
     if state.heads:
-        is_arriving = state.cleaned > level or read_wording(db, files, state.wording) is None
+        is_arriving = is_arriving or read_wording(db, files, state.wording) is None
     else:
         is_arriving = any(
             one.about and one.about not in erased and not time_of(db, one.about) for one in drops
@@ -115,6 +116,15 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     return Page(
         state, level, made, erased - set(state.wording.merged), older, is_arriving and not state.ended
     )
+
+
+def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid | None]) -> bool:
+    """Tell whether readers see a stand-in that is older than one of `versions`."""
+
+    def newest(ids: Iterable[Cid | None]) -> int:
+        return max((time_of(db, cid) or 0 for cid in ids if cid), default=0)
+
+    return bool(state.wording.awaited) and newest(state.wording.merged) < newest(versions)
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:

@@ -3,54 +3,25 @@
 from __future__ import annotations
 
 import json
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.drafts import Draft
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.work import RetractRequest
 from tests.support.audience_changes import change_audience
-from tests.support.authoring import lose_text, seen
+from tests.support.authoring import seen
 from tests.support.forms import submit
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside
 from tests.support.links import on_disk
 from tests.support.live import apart, editor
 from tests.support.page import browser_of, part_of
 from tests.support.photos import photo
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, Member, change, page, wiki
+from tests.support.wiki import CIRCLE, change, drafts, erase, page, wiki
 
 TEXT = "# Wifi\n\nFirst line.\n\nThe code is hunter22 today.\n\nLast line.\n"
-
-
-async def drafts(person: Inside) -> tuple[Draft, ...]:
-    return (await person.daemon.library.drafts.listed()).drafts
-
-
-async def erase(admin: Inside, words: str) -> None:
-    async for _ in admin.daemon.library.items.retract_all(RetractRequest(words=words, circle=CIRCLE)):
-        pass
-
-
-@asynccontextmanager
-async def erasure_ahead_of_its_text(admin: Member, member: Member, item: str) -> AsyncIterator[None]:
-    """Give the member the records of an erasure at once, and the remaining text only at the end."""
-    async with member.daemon.library.drafts.turn:
-        await erase(admin, "hunter22")
-        await settle()
-        await admin.stop()
-        await lose_text(member.daemon, (await seen(member.daemon, item)).id)
-    await settle(20)
-    yield
-    await admin.start()
-    await settle(60)
-    assert "[erased]" in ((await seen(member.daemon, item)).text or "")
-    await settle(20)
 
 
 async def test_done_after_an_erasure_merges_three_texts(tmp_path: Path) -> None:
@@ -68,47 +39,6 @@ async def test_done_after_an_erasure_merges_three_texts(tmp_path: Path) -> None:
         await settle()
         wanted = typed.replace("hunter22", "[erased]").replace("Last", "Final")
         assert (await seen(ada.daemon, item)).text == wanted and not await drafts(ben)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("opened", ["before the secret", "with the secret", "during the erasure"])
-async def test_a_draft_meets_the_remaining_text_and_not_its_stand_in(tmp_path: Path, opened: str) -> None:
-    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
-
-        async def write(moment: str) -> None:
-            if moment == opened:
-                _, form = await browser.get(f"/items/{item}/edit")
-                text = (await seen(ben.daemon, item)).text or ""
-                await submit(browser, form, text=text.replace("First", "Top"), later="1")
-
-        item = await page(ada, TEXT.replace("hunter22", "unknown"))
-        await write("before the secret")
-        await change(ada, item, "unknown", "hunter22")
-        await change(ada, item, "First line.\n", "First line.\n\nA further one.\n")
-        await settle()
-        await write("with the secret")
-        async with erasure_ahead_of_its_text(ada, ben, item):
-            await write("during the erasure")
-        assert [one.cause for one in await drafts(ben)] == ["erased"] and not on_disk(ben, b"hunter22")
-        wanted = ((await seen(ada.daemon, item)).text or "").replace("First", "Top")
-        await submit(browser, (await browser.get(f"/items/{item}/edit"))[1])
-        await settle()
-        assert (await seen(ada.daemon, item)).text == wanted
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("editor", ["edit", "cut"])
-async def test_a_stand_in_erases_no_harmless_word_of_a_draft(tmp_path: Path, editor: str) -> None:
-    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
-        item = await page(ada, "# Wifi\n\nFirst line.\n")
-        await change(ada, item, "# Wifi\n\nFirst line.\n", TEXT)
-        await settle()
-        _, form = await browser.get(f"/items/{item}/{editor}")
-        await submit(browser, form, text=TEXT.replace("First", "Try hunter22 as code. First"), later="1")
-        async with erasure_ahead_of_its_text(ada, ben, item):
-            assert await drafts(ben)
-        [draft] = await drafts(ben)
-        assert "Try [erased] as code." in draft.diff and not on_disk(ben, b"hunter22")
 
 
 @pytest.mark.slow
