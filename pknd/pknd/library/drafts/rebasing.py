@@ -18,11 +18,12 @@ from pknd.library.contents.hidden_comments import with_comments_of
 from pknd.library.live.page import read_page, shows_text_before
 from pknd.library.live.point import note_of, point_of, with_note
 from pknd.library.versions.item_text import ItemText, current_text, held_versions, read_wording, text_of
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.private_drafts import Base, Cause, PrivateDraft, base_text, read_base
 from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import shown_level
 
 _MOST_MOVES = 16
@@ -104,7 +105,8 @@ class Rebasing:
     def copy_brought_up(self, draft: PrivateDraft, origin: Base) -> tuple[PrivateDraft, Fate]:
         """Take out of a new text what it has copied from the page, and what is erased or restricted there."""
         state, present, start = self.page.state, draft.present, origin.content or Content()
-        if self.page.is_arriving:
+        is_affected = self.page.is_gone or state.cleaned > min(origin.level, self.page.level)
+        if is_affected and self.page.is_arriving:
             return draft, Fate.WAITS
         if self.page.is_gone:
             fields = {"origin": "", "to": ""}
@@ -113,7 +115,7 @@ class Rebasing:
             elif now := current_text(self._db, self._files, new):
                 has_risen = self._had_erased_words(origin)
                 present = present.cleaned(eraser(start, present, self._content(now), has_risen=has_risen))
-            else:
+            elif (head := current_version(self._db, new)) and not is_complete(self._db, head.rowid):
                 return draft, Fate.WAITS
         elif self.page.level > origin.level and (now := read_wording(self._db, self._files, state.wording)):
             survivor = self._content(now)

@@ -46,9 +46,9 @@ class Page:
     """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
     """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
-    older: frozenset[int] = frozenset()
+    older: frozenset[int]
     """The numbers of the trees of release 0.4 that have outlasted all of the page's drops."""
-    is_arriving: bool = False
+    is_arriving: bool
     """Whether the text that remains after an erasure is still to arrive."""
 
     @property
@@ -101,30 +101,38 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
     every, state = drops_of(db, item), state_of(db, item)
     drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
-    level = shown_level(db, state)
-    is_arriving = state.cleaned > level or shows_text_before(db, state, (one.about for one in every))
-    if not drops:
-        return Page(state, level, made, frozenset(), is_arriving=is_arriving and not state.ended)
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
-    older = frozenset(row.number for row in draft_rows(db, item) if row.drops == len(every))
-    if state.heads:
-        is_arriving = is_arriving or read_wording(db, files, state.wording) is None
-    else:
-        is_arriving = any(
-            one.about and one.about not in erased and not time_of(db, one.about) for one in drops
+    older = frozenset(
+        row.number for row in (draft_rows(db, item) if drops else ()) if row.drops == len(every)
+    )
+    level = shown_level(db, state)
+    dropped = erased.union(*(one.record.replaces for one in every))
+    # A later text ends the wait for a version that never comes.
+    is_arriving = any(
+        one.about
+        and one.about not in dropped
+        and not time_of(db, one.about)
+        and one.record.time > _newest(db, state.wording.merged)
+        for one in drops
+    )
+    if state.heads and not is_arriving:
+        is_arriving = (
+            state.cleaned > level
+            or shows_text_before(db, state, (one.about for one in every if one.about))
+            or (bool(drops) and read_wording(db, files, state.wording) is None)
         )
     return Page(
         state, level, made, erased - set(state.wording.merged), older, is_arriving and not state.ended
     )
 
 
-def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid | None]) -> bool:
+def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
     """Tell whether readers see a stand-in that is older than one of `versions`."""
+    return bool(state.wording.awaited) and _newest(db, state.wording.merged) < _newest(db, versions)
 
-    def newest(ids: Iterable[Cid | None]) -> int:
-        return max((time_of(db, cid) or 0 for cid in ids if cid), default=0)
 
-    return bool(state.wording.awaited) and newest(state.wording.merged) < newest(versions)
+def _newest(db: sqlite3.Connection, versions: Iterable[Cid]) -> int:
+    return max((time_of(db, cid) or 0 for cid in versions), default=0)
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:

@@ -48,6 +48,11 @@ async def hand_over(giver, taker, item, *kinds):
     await settle(20)
 
 
+async def erase_version(admin, ref):
+    async for _ in admin.daemon.library.items.retract_all(RetractRequest((ref,), others=True)):
+        pass
+
+
 async def write(browser, item, editor="edit", **typed):
     return await submit(browser, (await browser.get(f"/items/{item}/{editor}"))[1], **typed)
 
@@ -77,7 +82,7 @@ async def test_a_draft_that_began_on_a_stand_in_keeps_its_typing(tmp_path, first
         async with apart([ada], [ben]):
             await erase(ada, "hunter22")
             await hand_over(ada, ben, item, *first.split())
-            typed = (await seen(ben.daemon, item)).text.replace("First", "New router")
+            typed = ((await seen(ben.daemon, item)).text or "").replace("First", "New router")
             assert "has not arrived" in await write(browser, item, text=typed)
         await settle(60)
         assert [one.cause for one in await drafts(ben)] == ["erased"]
@@ -87,17 +92,29 @@ async def test_a_draft_that_began_on_a_stand_in_keeps_its_typing(tmp_path, first
         assert (await seen(ada.daemon, item)).text == wanted
 
 
-async def test_a_draft_waits_for_the_text_behind_an_erased_version(tmp_path):
+@pytest.mark.parametrize("first", ["drop", "page drop"])
+async def test_a_draft_waits_for_the_text_behind_an_erased_version(tmp_path, first):
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
         item, typed = await page_with_secret(ada), SECRET.replace("Last", "Final")
         await write(browser, item, text=typed, later="1")
         async with apart([ada], [ben]):
             await change(ada, item, "hunter22", "elsewhere")
-            async for _ in ada.daemon.library.items.retract_all(RetractRequest((f"{item}@2",), others=True)):
-                pass
-            await hand_over(ada, ben, item, "page", "drop")
+            await erase_version(ada, f"{item}@2")
+            await hand_over(ada, ben, item, *first.split())
         await settle(60)
         assert [one.text for one in await drafts(ben)] == [typed.replace("hunter22", "elsewhere")]
+
+
+@pytest.mark.parametrize("editor", ["edit", "cut"])
+async def test_done_does_not_wait_if_only_an_older_version_went(tmp_path, editor):
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
+        item = await page_with_secret(ada)
+        async with apart([ada], [ben]):
+            await change(ada, item, "Last", "Final")
+            await erase_version(ada, f"{item}@1")
+            await hand_over(ada, ben, item, "page", "drop")
+            assert "as code" in await write(browser, item, editor, text=TYPED, to=CIRCLE)
+            assert not await drafts(ben)
 
 
 async def test_a_shared_draft_loses_the_secret_of_a_text_that_never_came(tmp_path):
@@ -116,7 +133,7 @@ async def test_a_shared_draft_loses_the_secret_of_a_text_that_never_came(tmp_pat
             await erase(ada, "hunter22")
         await settle(60)
         [draft] = await drafts(ben)
-        assert "Try [erased] as code" in draft.text and "hunter22" not in draft.text
+        assert draft.text and "Try [erased] as code" in draft.text and "hunter22" not in draft.text
 
 
 @pytest.mark.parametrize("editor", ["edit", "cut"])
@@ -134,4 +151,4 @@ async def test_an_erasure_reaches_a_draft_along_with_a_move(tmp_path, editor, is
             await change_audience(ada.daemon, item, "board", others=is_joint)
         await settle(60)
         [draft] = await drafts(ben)
-        assert "Try [erased] as code" in draft.text and "hunter22" not in draft.text
+        assert draft.text and "Try [erased] as code" in draft.text and "hunter22" not in draft.text
