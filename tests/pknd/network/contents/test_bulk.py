@@ -608,7 +608,8 @@ async def test_a_text_is_shown_once_it_came(tmp_path: Path) -> None:
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    with small_volume(tmp_path, 24) as folder:
+    # The second try asks for room beside the partial blocks of the first, which may be all 6 MB.
+    with small_volume(tmp_path, 32) as folder:
         yield folder
 
 
