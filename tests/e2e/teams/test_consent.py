@@ -14,7 +14,7 @@ from pknd.social.circles.roles import Roles
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, readable, write
-from tests.support.office import circles, invite, join, open_office
+from tests.support.office import can_open, circles, invite, join, open_office
 from tests.support.settling import settle
 
 pytestmark = pytest.mark.slow
@@ -26,6 +26,19 @@ async def requests(admin: Inside) -> list[str]:
     alerts = [one.text for one in await admin.daemon.network.mirror.alerts() if one.code == "circle-return"]
     assert alerts == [f"{one}, a former member of aero, asks to come back" for one in names]
     return names
+
+
+@pytest.mark.parametrize("is_team", [False, True])
+async def test_a_leaver_lacks_the_key_of_a_note_written_that_moment(tmp_path: Path, is_team: bool) -> None:
+    async with open_office(tmp_path, admin=is_team) as office:
+        anna, bruno, chiara, _ = office.people
+        await office.stop(bruno)
+        # The admin's machine confirms a leave before it renews its view of people.
+        async with anna.daemon.social.people._reading:
+            await circles(chiara).leave("aero")
+            await write(anna, "Meanwhile", "aero")
+        await settle()
+        assert not can_open(chiara, anna)
 
 
 @pytest.mark.parametrize("is_team", [False, True])

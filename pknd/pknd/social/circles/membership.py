@@ -11,7 +11,7 @@ from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.teams import known_circle, team_of
+from pknd.storage.store.social.teams import known_circle
 
 Membership = RosterMembership | TeamMembership
 """Operations on one circle's members. Both classes have the same methods; `TeamMembership` documents them."""
@@ -37,7 +37,7 @@ def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> Epoc
     if audience not in view.circles:
         return None
     # The store may have changes that the view does not show yet.
-    circle = team_of(db, audience) or view.circles[audience]
+    circle = known_circle(db, audience) or view.circles[audience]
     return None if stored_due(db, circle) else membership(circle).key(db)
 
 
