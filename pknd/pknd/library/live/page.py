@@ -9,6 +9,7 @@ from pkn_protocol.live.batches import MOST_TEXT_BYTES, Clock, Start, clock_in, c
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import PAGE, ItemState
+from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.teams.team import readers_of
@@ -102,28 +103,23 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     every, state = drops_of(db, item), state_of(db, item)
     drops = [one for one in every if one.record.author == me or has_admin_right(db, one.record)]
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
-    older = frozenset(
-        row.number for row in (draft_rows(db, item) if drops else ()) if row.drops == len(every)
-    )
-    level = shown_level(db, state)
+    trees, level = draft_rows(db, item) if drops else [], shown_level(db, state)
+    older = frozenset(row.number for row in trees if row.drops == len(every))
     dropped = erased.union(*(one.record.replaces for one in every))
-    # A later text ends the wait for a version that never comes.
-    is_arriving = any(
-        one.about
-        and one.about not in dropped
-        and not time_of(db, one.about)
-        and one.record.time > _newest(db, state.wording.merged)
-        for one in drops
+    lacks_version = any(_lacks_survivor(db, state, one) for one in drops if one.about not in dropped)
+    lacks_text = bool(state.heads) and (
+        state.cleaned > level
+        or shows_text_before(db, state, (one.about for one in every if one.about))
+        or (bool(drops) and read_wording(db, files, state.wording) is None)
     )
-    if state.heads and not is_arriving:
-        is_arriving = (
-            state.cleaned > level
-            or shows_text_before(db, state, (one.about for one in every if one.about))
-            or (bool(drops) and read_wording(db, files, state.wording) is None)
-        )
-    return Page(
-        state, level, made, erased - set(state.wording.merged), older, is_arriving and not state.ended
-    )
+    is_arriving = (lacks_version or lacks_text) and not state.ended
+    return Page(state, level, made, erased - set(state.wording.merged), older, is_arriving)
+
+
+def _lacks_survivor(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
+    """Tell whether a drop came before the version that stays. A later text ends the wait for that."""
+    is_missing = drop.about is not None and not time_of(db, drop.about)
+    return is_missing and drop.record.time > _newest(db, state.wording.merged)
 
 
 def shows_text_before(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
