@@ -84,7 +84,7 @@ from pknd.library.versions.editors import check_may_edit, check_not_ended, way_t
 from pknd.library.versions.history import history_of
 from pknd.library.versions.item_text import ItemText, held_versions
 from pknd.library.versions.shown_text import fetch_shown, fetch_versions, joined_payload, with_joined
-from pknd.library.versions.successors import note_on_others, notes_on_past
+from pknd.library.versions.successors import check_not_erased, note_on_others, notes_on_past
 from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.trust.audiences import audience_label, find_audience, find_circle
@@ -281,7 +281,7 @@ class Items:
             writers=plan.shared.writers if plan.shared else (),
             shared_draft=plan.shared.draft if plan.shared else None,
         )
-        [made] = await self._publisher.publish([draft])
+        [made] = await self._publisher.publish([draft], along=lambda db: check_not_erased(db, held.record))
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:
             on_file = note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)

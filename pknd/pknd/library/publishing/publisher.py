@@ -187,7 +187,9 @@ class Publisher:
         self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
 
-    async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
+    async def publish(
+        self, drafts: Sequence[Draft], *, along: Callable[[sqlite3.Connection], object] | None = None
+    ) -> list[Made]:
         """Sign, store and announce drafts. Return when all are on disk.
 
         Raises:
@@ -196,7 +198,7 @@ class Publisher:
         """
         epochs = {name: await self.epoch(name) for name in {d.audience for d in drafts} - {PUBLIC}}
         made = await asyncio.to_thread(self.make_all, drafts, epochs)
-        await self.write(made)
+        await self.write(made, along=along)
         return made
 
     def check_room(self, made: Sequence[Made]) -> None:

@@ -1,6 +1,7 @@
 """An erasure arrives in parts: its version, its drops and its text. Drafts meet each part."""
 
 import json
+from unittest.mock import patch
 
 import pytest
 
@@ -115,6 +116,24 @@ async def test_done_does_not_wait_if_only_an_older_version_went(tmp_path, editor
             await hand_over(ada, ben, item, "page", "drop")
             assert "as code" in await write(browser, item, editor, text=TYPED, to=CIRCLE)
             assert not await drafts(ben)
+
+
+async def test_an_erasure_between_signing_and_storing_refuses_the_edit(tmp_path):
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
+        item, publisher = await page_with_secret(ada), ben.daemon.library.items._publisher
+
+        async def overtaken(*made, real=publisher.write, **more):
+            await erase(ada, "hunter22")
+            await settle()
+            await real(*made, **more)
+
+        with patch.object(publisher, "write", overtaken):
+            form = await write(browser, item, text=TYPED)
+        await settle(20)
+        assert not on_disk(ada, b"hunter22")
+        await submit(browser, form)
+        await settle()
+        assert (await seen(ada.daemon, item)).text == TYPED.replace("hunter22", "[erased]")
 
 
 async def test_a_shared_draft_loses_the_secret_of_a_text_that_never_came(tmp_path):
