@@ -93,7 +93,9 @@ def move(team: Team, at: Node) -> None:
     if is_released(at):
         note_rewrite(team, at, page)
     if team.chance.random() < 0.3 and seen["folder"] != "/" and not is_released(at):
-        ask(at, "POST", "tree", "move", folder=seen["folder"], circle=CIRCLE, to=f"/renamed{team.step}")
+        # A colleague's move or trashing may arrive, and empty the folder.
+        with refusable("no-such-folder"):
+            ask(at, "POST", "tree", "move", folder=seen["folder"], circle=CIRCLE, to=f"/renamed{team.step}")
     else:
         ask(at, "POST", "tree", "move", item=page.id, to=to)
 
