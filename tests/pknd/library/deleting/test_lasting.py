@@ -30,7 +30,7 @@ from tests.support.inside import until_so
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, change, page, wiki
+from tests.support.wiki import CIRCLE, change, drafts, page, wiki
 
 TEXT = "# Router\n\nThe key is qqsesame7.\n\nAsk at the desk.\n\n- [ ] Check\n"
 MOVE = ReadersRequest("board", confirmed=True, others=True)
@@ -66,10 +66,6 @@ async def events(person):
     return {line.event for line in (await person.daemon.library.news.news(limit=100, bundled=True)).lines} - {
         ""
     }
-
-
-async def drafts(person):
-    return (await person.daemon.library.drafts.listed()).drafts
 
 
 async def titles(person, audience, **wanted):
@@ -109,7 +105,12 @@ async def test_an_edit_that_missed_an_erasure_is_hidden_and_becomes_a_draft(tmp_
         await refused(library.editing.merge(item, MergeRequest((late.id,)), timeout_s=1), ErrorCode.CONFLICT)
 
         [draft] = await drafts(ben)
-        assert "desk for [erased]. %%mine%%" in draft.text and "[x]" in draft.text and "qqs" not in draft.text
+        assert (
+            draft.text
+            and "desk for [erased]. %%mine%%" in draft.text
+            and "[x]" in draft.text
+            and "qqs" not in draft.text
+        )
         await library.drafts.discard(draft.id)
         await settle()
         assert not await drafts(ben) and not await has_secret(cy) and not await has_secret(ben)
@@ -137,7 +138,7 @@ async def test_erasing_other_words_publishes_nothing_of_a_late_edit(tmp_path, mo
         assert [await text_of(person.daemon, item) for person in people] == [cleaned] * 2
         assert not await has_secret(ann)
         [draft] = await drafts(ben)
-        assert draft.text.count("Ring first.") == 1 and "qqsesame7" not in draft.text
+        assert draft.text and draft.text.count("Ring first.") == 1 and "qqsesame7" not in draft.text
 
 
 @pytest.mark.slow
@@ -190,7 +191,7 @@ async def test_edits_that_missed_a_move_stay_with_their_writers(tmp_path: Path, 
         for person in people:
             assert not await titles(person, CIRCLE) and not await titles(person, CIRCLE, trash=True)
         [draft] = await drafts(cy)
-        assert draft.item == (await titles(cy, "board"))["Router"] and "counter" in draft.text
+        assert draft.text and draft.item == (await titles(cy, "board"))["Router"] and "counter" in draft.text
         assert not await titles(cy, "private")
         assert "missed-edit" in [alert.code for alert in await cy.daemon.faces.report.alerts()]
         [kept] = (await titles(ben, "private")).values()
@@ -368,6 +369,6 @@ async def test_a_late_draft_loses_no_line_that_an_admin_wrote_too(tmp_path: Path
         await erase_words(ann)
         await settle()
 
-        [draft] = (await ben.daemon.library.drafts.listed()).drafts
+        [draft] = await drafts(ben)
         assert draft.text and "qqsesame7" not in draft.text
         assert "Ring first.\n\nAsk at" in draft.text and "## Gate\n\nRing first." in draft.text
