@@ -54,7 +54,11 @@ def _zip(path: Path, files: Mapping[str, str | bytes]) -> Path:
     return path
 
 
-def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_path: Path) -> None:
+def test_an_xml_export_shares_what_its_readers_saw(
+    team: Team, circle: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # As with a large export, the parser outlasts many steps.
+    monkeypatch.setattr("pknd.transfer.importing.exports._STEP_SECONDS", 0)
     ann, ben = team
     folder = made.write_folder(tmp_path / "unpacked", {**made.WORKSHOP, "tasks.md": "qqsecret"})
     done = _bring(ann, folder, circle)

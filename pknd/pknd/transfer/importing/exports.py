@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -63,7 +64,7 @@ class Exports:
             request.audience,
             *request.former_addresses,
         )
-        is_settled = False
+        is_settled, loop = False, asyncio.get_running_loop()
         if self._kept is not None and self._kept.state == unfolded.state:
             is_settled = True
             unfolded.exports += self._kept.exports
@@ -96,21 +97,21 @@ class Exports:
                 if audience not in (None, PRIVATE):
                     out.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
             entries = found.unfold(path, out)
-            work: asyncio.Future[bool] | None = None
+            # The generator holds lxml's parsers and trees, which corrupt the heap if they change threads.
+            thread = ThreadPoolExecutor(1, "pkn-export")
             try:
                 is_done = False
                 while not is_done:
-                    work = asyncio.ensure_future(asyncio.to_thread(_some, entries, self._env.monotonic))
-                    is_done = await asyncio.shield(work)
+                    is_done = await loop.run_in_executor(thread, _some, entries, self._env.monotonic)
                     yield Progress(out.notes, None, shown(path))
             except OSError as error:
                 problem = f"{shown(path)} cannot be unpacked: {error.strerror or error}"
                 raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
-                if work is not None:
-                    # The thread writes into the folder until then.
-                    await over(work)
-                await over(asyncio.ensure_future(asyncio.to_thread(entries.close)))
+                # This follows a step that still writes into the folder.
+                closed = loop.run_in_executor(thread, entries.close)
+                thread.shutdown(wait=False)
+                await over(closed)
         unfolded.export_folders = ExportFolders((*map(Path, request.paths), *unfolded.folders))
         if unfolded.exports:
             await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))

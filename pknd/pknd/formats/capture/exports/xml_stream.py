@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import re
+import threading
 from collections.abc import Iterator
 from typing import IO
 
@@ -21,7 +22,7 @@ _ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-1
 def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
     """Stream an XML file, and yield each element whose tag is in `tags`. `name` is for error messages.
 
-    Each element is emptied when the next one is requested, to save memory.
+    Each element is emptied when the next one is requested, to save memory. One thread must request all.
 
     Raises:
         CaptureError: the XML is damaged. Discard all results: the unread part may hold access restrictions.
@@ -30,6 +31,7 @@ def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
 
     parser = etree.XMLPullParser(resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True)
     size = signs = 0
+    thread = threading.current_thread()
     try:
         for text in _texts(file):
             size, signs = size + len(text), signs + text.count("<")
@@ -40,6 +42,9 @@ def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
             for _, element in parser.read_events():
                 if element.tag.rpartition("}")[2] in tags and (parent := element.getparent()) is not None:
                     yield element
+                    if threading.current_thread() is not thread:
+                        # lxml keeps its names for each thread, so going on could abort the process.
+                        raise RuntimeError("an XML parser has changed threads")
                     element.clear()
                     del parent[: parent.index(element)]
                     size = signs = 0
