@@ -38,10 +38,13 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
     if asks or not app.json:
         for line in planned.plan:
             app.note(harmless(f"{line[:1].upper()}{line[1:]}."))
-    if asks and planned.published is None:
-        question = (
-            "Erase this for good, and go on? (--keep makes a copy instead.)" if planned.erases else "Go on?"
-        )
+    if planned.pages == 0:
+        # A page that changes meanwhile must not go without a question.
+        request = replace(request, dry_run=True)
+    elif asks and planned.published is None:
+        question = "Update the copies?" if planned.updates else "Go on?"
+        if planned.erases:
+            question = "Erase this for good, and go on? (--keep makes a copy instead.)"
         confirm(question, otherwise="nothing was changed")
         if planned.new_readers and not request.signatures:
             names = harmless(", ".join(planned.new_readers))

@@ -6,11 +6,11 @@ from typing import Any
 
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.ids import AuthorId, cid_text, dag_cbor_cid, raw_cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, raw_cid
 from pkn_protocol.records.model import Body, Item, Payload, Record, Retraction, Unknown
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.records.sources import source_hash
+from pkn_protocol.records.sources import copy_hash, source_hash
 from pkn_protocol.records.targets import former_name, name_key
 from tests.vectors.relayed import TIME
 
@@ -250,6 +250,7 @@ def with_field(kind: str, field: str, value: Value) -> Record:
     return _signed(BEN, kind, body, time=TIME, item=item, extra={field: value})
 
 
+_ORIGINAL = Cid(bytes.fromhex("01711220") + bytes(range(32)))
 _MERGES = [
     ("two paragraphs at one place", "A\n\nZ\n", "A\n\nB\n\nZ\n", "A\n\nC\n\nZ\n", "A\n\nB\n\nC\n\nZ\n"),
     ("one insertion has the other", "A\nZ\n", "A\nC\nZ\n", "A\nB\nC\nD\nZ\n", "A\nB\nC\nD\nZ\n"),
@@ -280,4 +281,5 @@ def files() -> dict[str, Any]:
             "hash": former_name(name_key("On_Call.md")).hex(),
         },
         "source": {"path": "/hr/cafe\u0301.md", "hash": source_hash("/hr", "cafe\u0301.md").hex()},
+        "copy": {"item": cid_text(_ORIGINAL), "hash": copy_hash(_ORIGINAL).hex()},
     }

@@ -46,6 +46,10 @@ class ReadersChanged:
     """The losses in the old place."""
     new_readers: tuple[str, ...] = ()
     """Names of the members who could not read the signatures and comments, and need `signatures`."""
+    pages: int | None = None
+    """The number of a folder's items that the plan moves, copies or updates."""
+    updates: int = 0
+    """The number of those that update an earlier copy."""
 
 
 CHANGE_READERS = Route(

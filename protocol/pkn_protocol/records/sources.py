@@ -5,7 +5,14 @@ from __future__ import annotations
 import unicodedata
 from hashlib import blake2b
 
+from pkn_protocol.records.ids import Cid, cid_text
+
 SOURCE_BYTES = 8
+
+
+def copy_hash(original: Cid) -> bytes:
+    """Name the item that a version was copied from, without telling its id to the copy's readers."""
+    return source_hash("pkn:", cid_text(original))
 
 
 def source_hash(folder: str, name: str) -> bytes:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
@@ -15,6 +14,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.library.audience_changes.earlier_copies import EarlierCopy, find_copies
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_own_circle
 from pknd.social.trust.audiences import find_audience
@@ -32,9 +32,9 @@ class CircleFolder:
     target: str
     path: str
     new_path: str
-    items: tuple[ItemState, ...] = ()
-    copied: int = 0
-    """Number of items left out of `items` because an earlier attempt already copied them."""
+    items: tuple[ItemState, ...]
+    copies: Mapping[Cid, EarlierCopy]
+    """The copies that the target has already, by their originals. A move ignores them."""
 
     def moved(self, path: str | None) -> str:
         """Return the path that this folder, or one of its subfolders, will have in the target circle."""
@@ -54,23 +54,15 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
     path = checked_folder(typed)
     # The names of the folders above it are the old circle's.
     new_path = TOP + split_path(path)[1] if asked.folder is None else checked_folder(asked.folder)
-    folder = CircleFolder(source, target, path, new_path)
+    folder = CircleFolder(source, target, path, new_path, (), {})
     found, there = _items_below(db, source, path), _items_below(db, target, folder.new_path)
     if not found and not there:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the team has no folder "{path[1:]}"')
-    # A copy does not name its original, so only its place and title tell that it exists.
-    copies = Counter(
-        (one.path or TOP, one.wording.title) for one in there if asked.keep and one.owner == view.me
-    )
-    items = []
-    for one in found:
-        if copies[key := (folder.moved(one.path), one.wording.title)]:
-            copies[key] -= 1
-        else:
-            items.append(one)
+    places = {one.item: folder.moved(one.path) for one in found}
+    copies = find_copies(db, places, target, new_path if asked.folder else TOP, view) if asked.keep else {}
     # Files go first, so that the texts that show them find them in the new circle.
-    items.sort(key=lambda one: (one.kind != "file", one.begun))
-    return replace(folder, items=tuple(items), copied=len(found) - len(items))
+    found.sort(key=lambda one: (one.kind != "file", one.begun))
+    return replace(folder, items=tuple(found), copies=copies)
 
 
 def folder_settings(

@@ -13,6 +13,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, short_id
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.sources import copy_hash
 from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_target
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
@@ -95,6 +96,8 @@ class AudienceChangePlan:
     rank: str | None = None
     erased: tuple[Cid, ...] = ()  # items that an admin erases: attachments first, and the item itself last
     annexes: AnnexPlan | None = None
+    source: bytes | None = None  # names the original in a folder's copy
+    base: Held | None = None  # the version of an earlier copy that this one updates
 
 
 def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
@@ -191,10 +194,11 @@ def plan_audience_change(
     retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
     is_deleted = item.ending in (Ending.RETRACTED, Ending.ERASED)
     annexes = plan_annexes(db, state, now, people, is_agreed=asked.signatures) if is_deleted else None
+    copy = None if folder is None else folder.copies.get(old)
     return AudienceChangePlan(
         item,
         now,
-        kind,
+        kind if copy is None else ItemKind(copy.state.kind),
         path,
         attachments,
         targets,
@@ -203,6 +207,8 @@ def plan_audience_change(
         rank,
         erased,
         annexes,
+        copy_hash(old) if folder is not None and asked.keep else None,
+        None if copy is None else copy.base,
     )
 
 

@@ -24,6 +24,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
+from pknd.library.audience_changes.earlier_copies import is_current
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
     Ending,
@@ -51,6 +52,7 @@ from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
+from pknd.library.versions.successors import note_on_others, replaced_with
 from pknd.social.circles.older_members import refusal_room
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
@@ -99,7 +101,7 @@ class ItemReaders:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
         store, people, now = self._env.store, self._publisher.people, self._env.now()
         folder = await store.read(lambda db: find_folder(db, path, request, people))
-        plans, moved, left = [], [], []
+        plans, moved, left, current = [], [], [], 0
 
         @contextmanager
         def or_leave(item: Cid, title: str) -> Iterator[None]:
@@ -111,18 +113,25 @@ class ItemReaders:
                 left.append(UnmovedItem(cid_text(item), title, error.message))
 
         for state in folder.items:
+            if (copy := folder.copies.get(state.item)) and copy.obstacle(people):
+                continue
             with or_leave(state.item, state.wording.title):
-                plans.append((await self._planned(cid_text(state.item), request, folder))[0])
+                plan, _ = await self._planned(cid_text(state.item), request, folder)
+                if await asyncio.to_thread(self._is_copied, plan):
+                    current += 1
+                else:
+                    plans.append(plan)
         await store.read(lambda db: _check_refusals(db, plans, people))
-        lines = await store.read(lambda db: tuple(folder_sentences(db, folder, plans, people, now)))
+        lines = await store.read(lambda db: tuple(folder_sentences(db, folder, plans, current, people, now)))
         lines += tuple(f'"{one.title}" stays: {one.reason}' for one in left)
         told = await store.read(lambda db: summary_of(db, self._env, plans, people, lines))
+        told = replace(told, pages=len(plans), updates=sum(one.base is not None for one in plans))
         lines = told.plan
         if not request.dry_run and plans:
             what = f"the folder {folder.path!r}"
             check_widening(people, what, folder.source, folder.target, confirmed=request.confirmed)
             settings = await store.read(
-                lambda db: folder_settings(db, folder, {one.item.id for one in plans})
+                lambda db: folder_settings(db, folder, {one.item.id for one in plans if not one.base})
             )
             lines += tuple(await set_folders(store, self._publisher, settings))
             for item in (plan.item for plan in plans):
@@ -132,6 +141,14 @@ class ItemReaders:
                         await self._published(*await self._planned(cid_text(item.id), request, folder))
                     )
         return replace(told, plan=lines, moved=tuple(moved), left=tuple(left))
+
+    def _is_copied(self, plan: AudienceChangePlan) -> bool:
+        """Tell whether an earlier copy has got all that the plan would bring. Blocking."""
+        files = {one.id: one.done.record.item_id for one in plan.attachments if one.done}
+        if (base := plan.base) is None or len(files) < len(plan.attachments):
+            return False
+        content = self._draft(plan, plan.item, files).content
+        return self._env.store.read_now(lambda db: is_current(db, base, content, files.values()))
 
     async def _planned(
         self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
@@ -165,6 +182,8 @@ class ItemReaders:
 
     async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
         record, notes = await self._apply(plan)
+        if plan.base is not None:
+            notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
         return await self._items.told(record, lambda _: (*notes_on(captured), *notes))
 
     async def _check_harmless(self, plan: AudienceChangePlan) -> None:
@@ -260,7 +279,10 @@ class ItemReaders:
         if one.outdated is not None:
             # It merges with what the new readers have written since.
             draft = replace(draft, item=one.outdated.record.id, replaces=(one.outdated.record.id,))
-        body = body_of(one.held)
+        if plan.base is not None:
+            replaces = store.read_now(partial(replaced_with, bases=[plan.base.record.id]))
+            draft = replace(draft, item=plan.base.record.item_id, replaces=replaces, path=None, rank=None)
+        draft, body = replace(draft, source_hash=plan.source), body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.

@@ -91,22 +91,24 @@ def folder_sentences(
     db: sqlite3.Connection,
     folder: CircleFolder,
     plans: Sequence[AudienceChangePlan],
+    current: int,
     people: PeopleView,
     now: int,
 ) -> Iterator[str]:
     had, whom = readers_in_words(people, folder.source), _with_members(people, folder.target)
-    items = f'{count(len(plans), "page")} of the folder "{folder.path}"'
-    if folder.copied:
-        yield f"you have copied {count(folder.copied, 'page')} there already"
+    new = [plan.item for plan in plans if plan.base is None]
+    items = f'{count(len(new), "page")} of the folder "{folder.path}"'
+    yield from _updates(folder, plans, current, people)
     if not plans:
-        yield "nothing is left to move"
+        yield f"nothing is left to {'copy' if folder.copies else 'move'}"
         return
-    if all(plan.item.ending is Ending.STAYS for plan in plans):
-        yield f'{whom} gets separate copies of {items}, in "{folder.new_path}"; {had} keeps the originals'
-    else:
+    if any(one.ending is not Ending.STAYS for one in new):
         yield f'{items} will be for {whom}, in "{folder.new_path}", and links keep working'
-    titles = _titles(plan.item.held for plan in plans)
-    yield f"the current texts go along under your name, with tags, folders and order: {titles}"
+    elif new:
+        yield f'{whom} gets separate copies of {items}, in "{folder.new_path}"; {had} keeps the originals'
+    if new:
+        titles = _titles(one.held for one in new)
+        yield f"the current texts go along under your name, with tags, folders and order: {titles}"
     if files := {one.id: one.held for plan in plans for one in plan.attachments}:
         yield f"attachments that the new readers get: {_titles(files.values())}"
     yield from _erasure(db, plans, people, now)
@@ -128,6 +130,22 @@ def folder_sentences(
     linked = (one for plan in plans for one in plan.unreadable)
     if unreadable := {one.record.item_id: one for one in linked if one.record.item_id not in moving}:
         yield f"the new readers see links to {_titles(unreadable.values())}, but cannot open them"
+
+
+def _updates(
+    folder: CircleFolder, plans: Sequence[AudienceChangePlan], current: int, people: PeopleView
+) -> Iterator[str]:
+    """Say what becomes of a folder's earlier copies. `current` of them need no update."""
+    if updates := [(plan.item, plan.base.record.id) for plan in plans if plan.base]:
+        whom, titles = _with_members(people, folder.target), _titles(one.held for one, _ in updates)
+        yield f"this updates the copies that {whom} has of {count(len(updates), 'changed page')}: {titles}"
+    if edited := [one.held for one, base in updates if folder.copies[one.id].state.heads != (base,)]:
+        yield f"the edits that were made there stay, and both versions show in a conflict: {_titles(edited)}"
+    if current:
+        yield f"you have copied {count(current, 'page')} there already, with no change since"
+    for state in folder.items:
+        if (copy := folder.copies.get(state.item)) and (reason := copy.obstacle(people)):
+            yield f'"{state.wording.title}" is left out, since {reason}'
 
 
 def summary_of(

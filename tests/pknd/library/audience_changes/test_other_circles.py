@@ -277,3 +277,71 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
 
         await imported(book / "hr/pay.md")
         assert await in_team() == ["IT", "Pay"]
+
+
+async def test_copying_a_folder_again_updates_the_copies_and_keeps_the_partners_changes(
+    tmp_path: Path,
+) -> None:
+    async with two_circles(tmp_path) as (ann, _, cem):
+        asked = ReadersRequest("board", keep=True, confirmed=True, others=True, circle="team")
+
+        async def copy(**more):
+            await settle()
+            done = await ann.library.readers.change("api/", replace(asked, **more))
+            await settle()
+            assert not done.left
+            return done
+
+        async def change(daemon, item, old, new, **more):
+            text = str(await text_of(daemon, item)).replace(old, new)
+            await daemon.library.items.edit(item, EditRequest(text=text, **more))
+
+        text = f"# Format\n\n50 rows. %%qqhidden%%\n\n![](pkn:{await picture(ann, tmp_path)})\n\nBy mail.\n"
+        form, hours, fax = [
+            (await write(ann, one, "team", kind=Kind.PAGE, folder="api")).item
+            for one in (text, "# Hours\n\nNine, see [[Format]].\n", "# Fax\n\nOld.\n")
+        ]
+        copies = {one.title: one.item for one in (await copy()).moved}
+        assert (await copy()).pages == 0
+
+        await change(cem, copies["Format"], "mail", "FTP", title="Theirs", folder="in")
+        await cem.library.items.retract(copies["Fax"], trash=True)
+        await change(ann, fax, "Old", "New")
+        for old, new in (("50 rows", "90 rows"), ("90 rows", "50 rows")):
+            await change(ann, form, old, new)
+            done = await copy()
+            assert done.pages == done.updates == 1 and '"Fax" is left out' in str(done.plan)
+            theirs = await seen(cem, copies["Format"])
+            assert theirs.text and new in theirs.text and "FTP" in theirs.text and old not in theirs.text
+            assert (theirs.title, theirs.folder) == ("Theirs", "/in") and "qqhidden" not in theirs.text
+        assert (await copy()).pages == 0 and "FTP" not in str(await text_of(ann, form))
+
+        await change(cem, copies["Hours"], "Nine", "Eight")
+        await change(ann, hours, "Nine", "Seven")
+        assert "both wordings" in str((await copy()).moved[0].warnings)
+        assert {"Eight", "Seven"} <= set(re.findall(r"\w+", str(await text_of(cem, copies["Hours"]))))
+
+        erasure = RetractRequest(words="rows", circle="board")
+        assert [step async for step in ann.library.items.retract_all(erasure)]
+        await change(ann, form, "50 rows", "70 rows")
+        done = await copy()
+        assert done.pages == 0 and "words were erased" in str(done.plan)
+        assert len((await copy(folder="second")).moved) == 3
+
+
+@pytest.mark.slow
+async def test_the_browser_updates_a_copied_file_and_spares_a_namesake(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, _, cem), browser_of(ann) as browser:
+        await write(ann, "# Hours\n\nOurs.\n", "team", folder="api")
+        other = (await write(ann, "# Hours\n\nTheirs.\n", "board", folder="api")).item
+        form = {"circle": "team", "path": "/api", "to": "board", "keep": "yes"}
+        for data, button in ((b"\0one", "Copy"), (b"\0two", "Update the copies")):
+            (file := tmp_path / "table.bin").write_bytes(data)
+            await ann.library.items.publish(PublishRequest(path=str(file), audience="team", folder="api"))
+            _, plan = await browser.send("/folder/readers", **form)
+            [digest] = re.findall(f'name="plan" value="([^"]+)">{button}<', plan)
+            await browser.send("/folder/readers", **form, plan=digest)
+        _, plan = await browser.send("/folder/readers", **form)
+        assert "is in the way" in plan and 'name="plan"' not in plan
+        await lists(cem, "Hours:board", "table.bin:board")
+        await reads(cem, other, "# Hours\n\nTheirs.\n")

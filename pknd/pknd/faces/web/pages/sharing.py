@@ -100,7 +100,11 @@ async def _change_folder(request: web.Request) -> web.StreamResponse:
         )
         return await _show_folder(request, fields, done=done, there=there)
     notes = [f'"{one.title}" stays: {one.reason}' for one in done.left]
-    notes += dict.fromkeys(warning for one in done.moved for warning in one.warnings)
+    notes += dict.fromkeys(
+        f'"{one.title}": {warning}' if done.updates else warning
+        for one in done.moved
+        for warning in one.warnings
+    )
     place = {"circle": wanted.audience, "path": new_path if done.moved else TOP}
     return face.saved(request, f"/folder?{urlencode(place)}", notes)
 
