@@ -36,6 +36,7 @@ from pkn_protocol.records.model import (
     Quote,
     Rating,
     Record,
+    Referral,
     Retraction,
     Share,
     Tagging,
@@ -169,6 +170,35 @@ def valid_records() -> list[tuple[str, Record]]:
         (
             "the mark that resolves a thread",
             signed("comment", Comment(first.id, "Resolved.", mark="resolved"), item=first.id),
+        ),
+        ("a question that may be passed on", signed("question", Item(title="Why?", onward=True))),
+        (
+            "a referral",
+            signed(
+                "question",
+                Item(
+                    title="Why?",
+                    derived_from=first.id,
+                    links=(first.id,),
+                    referral=Referral("Anna", "trusted"),
+                ),
+            ),
+        ),
+        (
+            "a malformed referral and consent, which count as absent",
+            signed("question", Item(title="Why?"), extra={"onward": 1, "referral": {"asker": "Anna"}}),
+        ),
+        (
+            "an answer for the asker",
+            signed("comment", Comment(first.id, "Heat.", onward=True), item=first.id),
+        ),
+        (
+            "a passed-on answer",
+            signed(
+                "comment",
+                Comment(first.id, "Bea answers: Heat.", base=(second.id,), mark="passed-on"),
+                item=first.id,
+            ),
         ),
         ("a rating", signed("rating", Rating(first.id, 5), item=first.id)),
         ("a tagging", signed("tagging", Tagging(first.id, ("aero",)), item=first.id)),

@@ -21,6 +21,7 @@ from pkn_protocol.records.model import (
     Profile,
     Quote,
     Rating,
+    Referral,
     Retraction,
     Sealed,
     Setting,
@@ -109,15 +110,26 @@ def _read_item(fields: Fields) -> Item:
         rank=fields.added("rank", read_rank, limits.RANK_BYTES),
         placed=read_time(fields, "placed"),
         source=_read_added(fields, "source", lambda size: size == HANDLE_BYTES),
-        joined=fields.rest.get("joined") is True and fields.flag("joined"),
+        joined=_read_true(fields, "joined"),
         writers=fields.added("writers", Fields.authors, limits.WRITERS) or (),
         draft=_read_added(fields, "draft", lambda size: size in limits.DRAFT_SIZES),
         cleaned=read_time(fields, "cleaned"),
         ended=read_ended(fields),
+        onward=_read_true(fields, "onward"),
+        referral=fields.added("referral", _read_referral, limits.REFERRAL_NAME_BYTES),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
+
+
+def _read_true(fields: Fields, name: str) -> bool:
+    return fields.rest.get(name) is True and fields.flag(name)
+
+
+def _read_referral(item: Fields, name: str, most: int) -> Referral:
+    fields = Fields(item.take(name) or {})
+    return Referral(fields.text("asker", most), fields.text("readers", most))
 
 
 def read_path(fields: Fields, name: str, most: int) -> str | None:
@@ -200,6 +212,8 @@ def _write_item(body: Body) -> dict[str, Value]:
         "draft": body.draft,
         "cleaned": body.cleaned,
         "ended": body.ended,
+        "onward": body.onward or None,
+        "referral": body.referral and {"asker": body.referral.asker, "readers": body.referral.readers},
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,
@@ -216,6 +230,7 @@ def _read_comment(fields: Fields) -> Comment:
         patch=_read_added(fields, "patch", lambda size: size > 0),
         mark=fields.added("mark", Fields.text, limits.NAME_BYTES),
         quote=fields.added("quote", _read_quote, limits.QUOTE_BYTES),
+        onward=_read_true(fields, "onward"),
     )
 
 
@@ -244,6 +259,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         patch=body.patch,
         mark=body.mark,
         quote=None if body.quote is None else _write_quote(body.quote),
+        onward=body.onward or None,
     )
 
 

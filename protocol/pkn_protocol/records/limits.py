@@ -36,6 +36,8 @@ VECTOR_BYTES = 1024
 MODEL_BYTES = 64
 TEXT_BYTES = 8 * 1024
 """A comment, or the note of a share; longer thoughts are items."""
+REFERRAL_NAME_BYTES = 64
+"""A name beside a passed-on question or answer. It fits on a button."""
 QUOTE_BYTES = 1024
 QUOTE_CONTEXT_BYTES = 64
 """On each side of a quoted passage: some ten words."""

@@ -44,6 +44,14 @@ class Vector:
 
 
 @value_class
+class Referral:
+    """The name of the person whose question is passed on, and the kind of that question's audience."""
+
+    asker: str
+    readers: str
+
+
+@value_class
 class Item:
     """note, page, bookmark, question, file: what people know."""
 
@@ -93,6 +101,10 @@ class Item:
     """One of `ENDINGS`, in the placeholder that stays of an item."""
     annex: Cid | None = None
     """The page whose earlier signatures or comments this attached file holds."""
+    onward: bool = False
+    """The readers of this question may pass it on, with its author's name."""
+    referral: Referral | None = None
+    """This question passes on the one in `derived_from`."""
 
 
 @value_class
@@ -126,6 +138,8 @@ class Comment:
     mark: str | None = None
     """A reader's verdict, or the state of a thread."""
     quote: Quote | None = None
+    onward: bool = False
+    """This answer to a referral may go to the asker, with its author's name."""
 
 
 @value_class

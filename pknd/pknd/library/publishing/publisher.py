@@ -20,7 +20,7 @@ from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Body, Item, Record, Unknown
+from pkn_protocol.records.model import Body, Item, Record, Referral, Unknown
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import NOWHERE
@@ -119,6 +119,8 @@ class Draft:
     """The new level, if the version erases words. Any other version repeats the level of its bases."""
     ended: str | None = None
     batch: bytes | None = None  # shared by the first versions of one import
+    onward: bool = False
+    referral: Referral | None = None
 
     @property
     def extra(self) -> dict[str, Value]:
@@ -465,6 +467,8 @@ class Publisher:
             writers=draft.writers,
             draft=draft.shared_draft,
             ended=draft.ended,
+            onward=draft.onward,
+            referral=draft.referral,
         )
         body = as_annex(body, draft.annex)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()

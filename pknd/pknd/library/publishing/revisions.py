@@ -29,6 +29,8 @@ def draft_next(
         same_as=base if keeps_content and not has_new_text else None,
         derived_from=body.derived_from,
         annex=body.annex,
+        onward=body.onward,
+        referral=body.referral,
         expires=base.expires,
     )
 
