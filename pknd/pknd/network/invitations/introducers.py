@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.invitation import Address, Invitation
@@ -43,6 +44,11 @@ class Introducers:
     async def invitations_changed(self) -> None:
         """Tell the introducers which invitations hold now."""
         await self.reach.consent_changed()
+
+    def through_friends(self, invitation: Invitation) -> list[Callable[[], Awaitable[Connection]]]:
+        """List a way through each connected friend of the guest, since any of them may know the inviter."""
+        friends = (one for one, told in self.reach.friends.reports() if told.trusts)
+        return [partial(self.reach.connections.to_inviter, friend, invitation.secret) for friend in friends]
 
     async def dial_through(self, address: Address, invitation: Invitation) -> Connection:
         """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""

@@ -342,7 +342,8 @@ class Joining:
                 continue
             if made_it or reply.state is not m.JoinState.UNKNOWN:
                 return connection, reply
-        connection = await dial_inviter(self._network, self._introducers.dial_through, attempt.content)
+        through, guesses = self._introducers.dial_through, self._introducers.through_friends(attempt.content)
+        connection = await dial_inviter(self._network, through, attempt.content, guesses)
         await self._reached(connection)
         return connection, await self._ask(attempt, connection)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -18,6 +18,8 @@ DIAL_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
+_GUESS_SECONDS = 0.1
+"""Between the requests to two friends, so that few of them open a pipe."""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
 _NO_ANSWER = Notice(
     "no answer: the computer is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER
@@ -49,9 +51,14 @@ def is_at(connection: Connection, invitation: Invitation) -> bool:
 
 
 async def dial_inviter(
-    network: Network, through: Callable[[Address, Invitation], Awaitable[Connection]], invitation: Invitation
+    network: Network,
+    through: Callable[[Address, Invitation], Awaitable[Connection]],
+    invitation: Invitation,
+    guesses: Sequence[Callable[[], Awaitable[Connection]]] = (),
 ) -> Connection:
     """Connect to the inviter at the addresses of the invitation, or else through its introducers.
+
+    `guesses` are tried last. Most lead nowhere, so their problems are not reported.
 
     Raises:
         InviterNotReached: with the problem at each address.
@@ -67,6 +74,9 @@ async def dial_inviter(
         asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
         for place, (name, way) in enumerate(ways.items())
     ]
+    for place, way in enumerate(guesses):
+        delay = STAGGER_SECONDS * len(ways) + _GUESS_SECONDS * place
+        dials.append(asyncio.create_task(_dial("", way, invitation, delay)))
     problems: dict[str, str] = {}
     try:
         for finished in asyncio.as_completed(dials):

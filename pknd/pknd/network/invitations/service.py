@@ -196,8 +196,7 @@ class InvitationDesk:
         if saved.circle:
             await self._people.refresh()
             await self._compare(saved.circle)
-        if saved.content.introducers:
-            await self._introducers.invitations_changed()
+        await self._introducers.invitations_changed()
         await self._mapper.need_changed()
         return await self._shape(saved)
 

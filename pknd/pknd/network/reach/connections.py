@@ -7,6 +7,7 @@ import socket
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.reach.hashes import handle_proof, invitation_handle
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
@@ -51,6 +52,12 @@ class Connections:
         """Connect to a device through a friend's pipe; also raises ChannelError."""
         route = Route(Way.RELAYED, contact, contact_of(friend.peer))
         return await self._network.dial_over(await self._pipe(friend, m.Relay(contact.device)), route)
+
+    async def to_inviter(self, friend: Connection, secret: bytes) -> Connection:
+        """Connect through a friend's pipe to the maker of an invitation; also raises ChannelError."""
+        request = m.Relay(proof=handle_proof(invitation_handle(secret), friend.peer.transcript))
+        route = Route(Way.RELAYED, relay=contact_of(friend.peer))
+        return await self._network.dial_over(await self._pipe(friend, request), route)
 
     def answer(self, connection: Connection, come: m.Come) -> m.Arranged:
         """Agree to bring a ticket to the peer, and to be the server on that connection."""

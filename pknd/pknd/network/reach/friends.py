@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.people import Trust
+from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.reach.hashes import invitation_handle, sought_hash
 from pkn_protocol.records.ids import AuthorId
@@ -28,7 +29,7 @@ class Friends:
         self._people = people
         self._memory = memory
         self._handles: dict[bytes, tuple[int, str | None]] = {}
-        """Invitations with introducers, until when (ms) each admits a guest, and into which circle."""
+        """Own invitations, until when (ms) each admits a guest, and into which circle."""
         self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
         self._sought: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
@@ -51,10 +52,11 @@ class Friends:
         """Find the invitations that introducers have to know, and the guests who came by them."""
         handles = {}
         for saved in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
-            if (content := saved.content).introducers:
+            # A guest may know a friend whom the invitation does not name. A new machine knows nobody.
+            if (content := saved.content).introducers or content.kind is not Kind.DEVICE:
                 until = content.expires if saved.joined is None else saved.joined + _USED_MS
                 handles[invitation_handle(content.secret)] = until, saved.circle
-                if saved.person is not None and saved.person not in self._memory.guests:
+                if content.introducers and saved.person and saved.person not in self._memory.guests:
                     self._memory.guests.append(saved.person)
         self._handles = handles
 
