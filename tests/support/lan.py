@@ -45,7 +45,15 @@ class Host:
     def give_address(self, address: str) -> None:
         """Another address in place of those that the interface has."""
         ip("-n", self.name, "address", "flush", "dev", self._inside)
-        ip("-n", self.name, "address", "add", f"{address}/24", "dev", self._inside)
+        ip(
+            "-n",
+            self.name,
+            "address",
+            "add",
+            f"{address}/{64 if ':' in address else 24}",
+            "dev",
+            self._inside,
+        )
         ip("-n", self.name, "link", "set", self._inside, "up")
 
     def add_address(self, address: str) -> None:

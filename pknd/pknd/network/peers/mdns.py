@@ -7,6 +7,7 @@ import errno
 import ipaddress
 import socket
 from collections.abc import Callable, Sequence
+from contextlib import AsyncExitStack
 from hashlib import blake2b
 
 import ifaddr
@@ -17,7 +18,7 @@ from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZerocon
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import Alert, LogLevel
-from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
@@ -38,6 +39,8 @@ _MOST_ANNOUNCED_6 = 2
 OWN_SECONDS = 5.0
 """An announcement that has not come back after so long does not: it is sent three times within a second."""
 _STOP_SECONDS = 1.0
+_STAND_INS = ("169.254.", "192.0.0.")
+"""A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
 _GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
 
 
@@ -82,9 +85,7 @@ class LocalDiscovery:
         self._loopback = False
         self._outer: list[str] = []
         self._known: FIFOCache[str, FoundInstance] = FIFOCache(MOST_FOUND)
-        self._zeroconf: AsyncZeroconf | None = None
-        self._browser: AsyncServiceBrowser | None = None
-        self._service: AsyncServiceInfo | None = None
+        self._open = AsyncExitStack()
         self._tasks = Tasks()
         self._slots = asyncio.Semaphore(_MOST_RESOLVING)
 
@@ -115,58 +116,65 @@ class LocalDiscovery:
         )
         return [Alert("local-network", "this system denies pkn the local network", cure)]
 
-    async def start(self, host: str | None, port: int) -> None:
+    async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce and browse; a network without multicast is logged, not fatal."""
         self._instance = self._random_bytes(_NAME_BYTES).hex()
-        self._state = Announcement.WAITING
+        self._state = Announcement.WAITING if announces else Announcement.OFF
         self._since = asyncio.get_running_loop().time()
         everywhere = host is None or host in ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
         addresses = interface_addresses() if everywhere or host is None else [host]
         self._loopback = all(map(is_loopback, addresses))
         self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
-        # Told over IPv4, which the same machines hear; who has no IPv4 here is told by hand.
         further = [] if self._loopback or not everywhere else interface_addresses_6()
+        told = list(dict.fromkeys((*addresses, *further))) if announces else []
+        # A socket for both families does not work on every system.
+        families = ([one for one in addresses if is_ipv6(one) == wanted] for wanted in (False, True))
+        begun = await asyncio.gather(*(self._begin(family, told, port) for family in families if family))
+        if announces and not any(begun):
+            self._state = Announcement.NOT_SEEN
+
+    async def _begin(self, interfaces: list[str], told: list[str], port: int) -> bool:
+        """Browse on the interfaces of one family, and announce the `told` addresses, if any."""
         try:
             # The library would leave its sockets open.
-            if not addresses or not all(map(_is_own, addresses)):
+            if not all(map(_is_own, interfaces)):
                 raise OSError("there is no network")
-            self._zeroconf = AsyncZeroconf(interfaces=addresses, ip_version=_version(addresses))
-            self._service = AsyncServiceInfo(
-                SERVICE,
-                f"{self._instance}.{SERVICE}",
-                port=port,
-                addresses=[_packed(address) for address in (*addresses, *further)],
-                server=f"{self._instance}.local.",
-                properties={"v": "1", "id": blinded_id(self._device, self._instance).hex()},
-            )
-            self._browser = AsyncServiceBrowser(self._zeroconf.zeroconf, SERVICE, handlers=[self._on_change])
-            # Registered without waiting for probes: the name is random, nobody else has it.
-            await (await self._zeroconf.async_register_service(self._service, cooperating_responders=True))
+            zeroconf = AsyncZeroconf(interfaces=interfaces, ip_version=_version(interfaces))
+            self._open.push_async_callback(zeroconf.async_close)
+            browser = AsyncServiceBrowser(zeroconf.zeroconf, SERVICE, handlers=[self._on_change])
+            self._open.push_async_callback(browser.async_cancel)
+            if told:
+                service = AsyncServiceInfo(
+                    SERVICE,
+                    f"{self._instance}.{SERVICE}",
+                    port=port,
+                    addresses=[_packed(address) for address in told],
+                    server=f"{self._instance}.local.",
+                    properties={"v": "1", "id": blinded_id(self._device, self._instance).hex()},
+                )
+                # Registered without waiting for probes: the name is random, nobody else has it.
+                await (await zeroconf.async_register_service(service, cooperating_responders=True))
         except (OSError, RuntimeError, ValueError, ZeroconfError) as error:
-            self._state = Announcement.NOT_SEEN
             log.event("mdns.failed", LogLevel.WARNING, error=str(error) or type(error).__name__)
+            return False
+        return True
 
     async def stop(self) -> None:
         """Say goodbye and listen no more."""
-        zeroconf, self._zeroconf = self._zeroconf, None
-        browser, self._browser = self._browser, None
         self._state = Announcement.OFF
         await self._tasks.stop()
         try:
             async with asyncio.timeout(_STOP_SECONDS):
-                if browser is not None:
-                    await browser.async_cancel()
-                if zeroconf is not None:
-                    await zeroconf.async_close()
+                await self._open.aclose()
         except (OSError, TimeoutError, ZeroconfError) as error:
             # The network may be gone already; then nobody would hear the goodbye.
             log.event("mdns.no_goodbye", LogLevel.DEBUG, error=str(error) or "too slow")
         self._known.clear()
 
-    async def restart(self, host: str | None, port: int) -> None:
+    async def restart(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce anew, under a new name: after waking, or with other interfaces."""
         await self.stop()
-        await self.start(host, port)
+        await self.start(host, port, announces=announces)
 
     def _on_change(
         self, zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
@@ -197,16 +205,20 @@ class LocalDiscovery:
 
 
 def interface_addresses() -> list[str]:
-    """The IPv4 addresses of this machine at which others may reach it."""
-    listed = [ip.ip for adapter in ifaddr.get_adapters() for ip in adapter.ips if isinstance(ip.ip, str)]
-    # Windows also lists the fixed address of an unplugged adapter. Plugging it in then counts as a change.
-    return reachable([address for address in listed if _is_own(address)])
+    """List where others may reach this machine: by IPv4, and by IPv6 on adapters without IPv4."""
+    found = []
+    for adapter in ifaddr.get_adapters():
+        # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
+        own = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and _is_own(ip.ip)]
+        if all(address.startswith(_STAND_INS) for address in own):
+            own += list(filter(_is_own, _addresses_6(adapter)))[:1]
+        found += own
+    return reachable(sorted(found, key=is_ipv6))
 
 
 def has_network() -> bool:
     """Whether this machine has an address beyond itself."""
-    addresses = (*interface_addresses(), *interface_addresses_6())
-    return any(not address.startswith("127.") for address in addresses)
+    return not all(map(is_loopback, interface_addresses()))
 
 
 def reachable(addresses: Sequence[str]) -> list[str]:
@@ -215,15 +227,19 @@ def reachable(addresses: Sequence[str]) -> list[str]:
     link_local = [address for address in addresses if address.startswith("169.254.")]
     loopback = [address for address in addresses if address.startswith("127.")]
     given = [address for address in addresses if address not in link_local and address not in loopback]
-    return given or link_local or loopback
+    # Two machines on one cable must still meet beside a tunnel that has IPv6 alone.
+    return (given + link_local if all(map(is_ipv6, given)) else given) or loopback
 
 
 def interface_addresses_6() -> list[str]:
     """Some IPv6 addresses at which others may reach this machine: neither loopback nor of one link alone, and
     few enough to leave room for those of IPv4."""
-    found = [ip.ip[0] for adapter in ifaddr.get_adapters() for ip in adapter.ips if isinstance(ip.ip, tuple)]
-    usable = [a for a in found if not (a.startswith("fe80:") or ipaddress.ip_address(a).is_loopback)]
-    return usable[:_MOST_ANNOUNCED_6]
+    return [one for adapter in ifaddr.get_adapters() for one in _addresses_6(adapter)][:_MOST_ANNOUNCED_6]
+
+
+def _addresses_6(adapter: ifaddr.Adapter) -> list[str]:
+    found = (ip.ip[0] for ip in adapter.ips if isinstance(ip.ip, tuple))
+    return [address for address in found if not (address.startswith("fe80:") or is_loopback(address))]
 
 
 def read_announcement(name: str, info: ServiceInfo, *, loopback: bool) -> FoundInstance | None:
