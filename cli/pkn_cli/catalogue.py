@@ -99,8 +99,9 @@ COMMANDS: dict[str, Entry] = {
     ),
 }
 
-EVERYDAY = ("up", "web", "invite", "join", "import", "publish", "query", "show", "edit", "news")
-"""Commands that `pkn --help` lists first."""
+TOUR = ("up", "peers", "trust", "publish", "query", "show")
+EVERYDAY = ("web", "invite", "join", "import", "edit", "news")
+"""`pkn --help` lists the commands of the README's tour first, and then these."""
 
 ALIASES: dict[str, str] = {"add": "publish", "circle": "team"}
 

@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
-from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, resolve
+from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, TOUR, resolve
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
 from pkn_cli.failures import Exit as Status
@@ -61,15 +61,18 @@ class RootGroup(click.Group):
         # Usage lines show the command's own name, even if the user typed another one.
         return super().resolve_command(ctx, [resolve(typed) or typed, *args[1:]])
 
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         sections: dict[str, list[tuple[str, str]]] = {}
-        for name in dict.fromkeys((*EVERYDAY, *COMMANDS)):
+        first = dict.fromkeys(TOUR, "First steps") | dict.fromkeys(EVERYDAY, "Every day")
+        for name in dict.fromkeys((*first, *COMMANDS)):
             entry = COMMANDS[name]
             also = [alias for alias, target in ALIASES.items() if target == name]
             summary = f"{entry.summary} (alias: {', '.join(also)})" if also else entry.summary
-            sections.setdefault("Every day" if name in EVERYDAY else entry.section, []).append(
-                (name, summary)
-            )
+            sections.setdefault(first.get(name, entry.section), []).append((name, summary))
         # One width for all sections, so that their columns stand in line.
         width = max(map(len, COMMANDS))
         for section, rows in sections.items():
@@ -81,6 +84,8 @@ class RootGroup(click.Group):
             formatter,
             [
                 "pkn up",
+                "pkn peers",
+                "pkn trust Bruno",
                 "pkn publish notes.md --tag physics",
                 "pkn query layer -turbulent",
                 "pkn help query",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import subprocess
 import sys
@@ -15,7 +16,7 @@ from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS, resolve
 from pkn_cli.command import PknCommand
 from pkn_cli.context import App
 from pkn_cli.root import pkn
-from tests.cli.conftest import Run
+from tests.cli.conftest import REPOSITORY, Run
 
 DUE = {
     *(
@@ -98,11 +99,27 @@ def test_help_lists_the_sections_in_order_and_every_command(run: Run) -> None:
     text = run("--help").stdout
     places = [
         text.index(f"\n{title}:")
-        for title in ("Every day", "Your daemon", "Write", "Discuss", "Find", "People", "Manage")
+        for title in (
+            "First steps",
+            "Every day",
+            "Your daemon",
+            "Write",
+            "Discuss",
+            "Find",
+            "People",
+            "Manage",
+        )
     ]
     assert places == sorted(places)
     for name, entry in COMMANDS.items():
         assert f"\n  {name} " in text and entry.summary in text
+
+
+def test_the_first_screen_of_help_has_the_commands_of_the_tour(run: Run) -> None:
+    tour = set(
+        re.findall(r"^\w+\$ .*?pkn (\w+)", (REPOSITORY / "README.md").read_text("utf-8"), re.MULTILINE)
+    )
+    assert tour and tour <= {line.split()[0] for line in run("--help").stdout.splitlines()[:24] if line}
 
 
 def test_help_of_all_loads_no_command() -> None:

@@ -39,6 +39,8 @@ class ReleasedNode(Node):
         self.home.parent.mkdir(parents=True, exist_ok=True)
         command = [self.python, "-P", "-m", "pknd", "--home", str(self.home), "--name", self.name]
         command += ["--listen", self.listen, "--no-mdns", "--log-level", "debug"]
+        if self.network_namespace:
+            command[:0] = ["ip", "netns", "exec", self.network_namespace]
         with self.log_path.open("ab") as log:
             self.process = system.start_apart(command, stdout=log, stderr=log, environment=self.environment)
 

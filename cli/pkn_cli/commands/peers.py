@@ -6,12 +6,14 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, fetched, moment, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import standing
 from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.tables import print_fields, print_table
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, Peers, PeerState
 
 _ANNOUNCED = {
@@ -25,10 +27,10 @@ _ANNOUNCED = {
 @command(
     "peers",
     prints="a table of peers: device, name, person, trust, state, round-trip time, number of items, and "
-    "how your daemon found them. With DEVICE, all details of one peer.",
-    examples=["pkn peers"],
+    "how your daemon found them. With PERSON or DEVICE, all details of those peers.",
+    examples=["pkn peers", "pkn peers Carla"],
 )
-@click.argument("device", required=False)
+@click.argument("device", required=False, metavar="[PERSON|DEVICE]")
 def peers(app: App, device: str | None) -> None:
     """List the peers that your daemon knows.
 
@@ -39,17 +41,25 @@ def peers(app: App, device: str | None) -> None:
     """
     if device is None:
         _print_all(app, app.answer(PEERS))
-    else:
+        return
+    try:
         print_peer(app.answer(PEER.of(device)))
+    except Failure as failure:
+        if failure.code != ErrorCode.AMBIGUOUS or app.json:
+            raise
+        for candidate in failure.candidates:
+            print_peer(app.answer(PEER.of(candidate.ref)))
+            app.say("")
 
 
 def _print_all(app: App, known: Peers) -> None:
     if not known.peers:
+        announced = "off, by the setting hidden" if known.hidden else _ANNOUNCED[known.announcement]
         app.say("No peers yet.")
         print_fields(
             [
                 ("listens on", harmless(", ".join(known.listen)) or "no address"),
-                ("announcement", _ANNOUNCED[known.announcement].format(pkn=typed())),
+                ("announcement", announced.format(pkn=typed())),
                 *reach_fields(known.reach),
                 (
                     "try",

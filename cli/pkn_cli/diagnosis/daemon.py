@@ -65,7 +65,9 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
         )
     else:
         yield Finding("network", f"{', '.join(known.listen)}; {online} online")
-    if known.announcement is Announcement.NOT_SEEN:
+    if known.hidden:
+        yield Finding("mDNS", "by the setting hidden, your daemon does not announce itself")
+    elif known.announcement is Announcement.NOT_SEEN:
         yield Finding(
             "mDNS",
             "your daemon does not hear its own announcement, so peers nearby may not find it",
@@ -74,7 +76,9 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
     elif known.announcement is Announcement.OFF:
         yield Finding("mDNS", "it is off, so peers nearby do not find you", typed("config set mdns true"))
     else:
-        yield Finding("mDNS", "your daemon announces itself on this network")
+        yield Finding(
+            "mDNS", f"your daemon announces itself on this {'network' if reachable else 'machine only'}"
+        )
     # Somebody who came in shows that the firewall lets peers in.
     came_in = any(peer.found is Found.INBOUND for peer in known.peers)
     port = int(known.listen[0].rpartition(":")[2]) if known.listen else 0

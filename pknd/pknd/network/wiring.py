@@ -6,7 +6,8 @@ import asyncio
 from collections.abc import Sequence
 from functools import partial
 
-from pkn_protocol.control.people import Announcement
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
@@ -14,7 +15,7 @@ from pkn_protocol.records.settings import ADDRESS
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
 from pknd.base.version import AGENT
-from pknd.network.channel.network import Network
+from pknd.network.channel.network import HIDDEN, Network
 from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
@@ -27,6 +28,7 @@ from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
 from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import Host, PersonAdmission
+from pknd.network.invitations.hiding import Hiding
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joining, PersonAcceptance
 from pknd.network.invitations.leaving import SeatRequests
@@ -103,6 +105,7 @@ class NetworkWing:
             chance=env.chance,
             known=candidates.devices,
             describe=candidates.describe,
+            shuns=lambda key: self._hiding.shuts_out(candidates.author(key)),
         )
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
@@ -148,6 +151,9 @@ class NetworkWing:
         self.host = Host(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
+        self._hiding: Hiding = Hiding(env, config, people, self.host, changes, reach.memory)
+        self._was_hidden, channel.gate = config.config.hidden, self._hiding
+        self._discovering = asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joining(
             env, people, channel, self.introducers, changes, ways, reached=self.directory.reached
@@ -201,7 +207,7 @@ class NetworkWing:
             "maintain": self._keep_maintaining,
         }
         if config.config.mdns:
-            self.loops["mdns"] = lambda: self.discovery.start(config.config.listen.host, channel.port)
+            self.loops["mdns"] = self._discover
 
     async def disconnect(self) -> None:
         await self.mailboxes.stop()
@@ -264,12 +270,27 @@ class NetworkWing:
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.channel.check_all()
         self.port_mapper.look_again()
-        if self._config.config.mdns and self.discovery.announcement is not Announcement.OFF:
-            await self.discovery.restart(self._config.config.listen.host, self.channel.port)
+        await self._discover()
         self.dialer.retry_all()
         self.joining.retry_all()
         self.mailboxes.hurry()
         await self.reach.network_changed()
+
+    async def _discover(self) -> None:
+        """Begin to look for peers by mDNS, or do so afresh."""
+        if "mdns" in self.loops:
+            async with self._discovering:
+                config = self._config.config
+                await self.discovery.restart(
+                    config.listen.host, self.channel.port, announces=not config.hidden
+                )
+
+    async def _close_strangers(self, *, dialled_too: bool) -> None:
+        """End the connections that a hidden machine refuses. It dials strangers only at the user's wish."""
+        for connection in list(self.channel.connections.values()):
+            stays = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
+            if (dialled_too or not stays) and self._hiding.shuts_out(connection.peer.author):
+                await connection.close(CloseCode.BLOCKED, HIDDEN)
 
     async def _received(self, taken: Taken, _: object) -> None:
         self.fetcher.records_came(taken.added)
@@ -281,6 +302,7 @@ class NetworkWing:
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
         await self.choose_neighbours()
+        await self._close_strangers(dialled_too=False)
         await self.reach.consent_changed()
         await self.port_mapper.need_changed()
 
@@ -293,6 +315,11 @@ class NetworkWing:
             await self.directory.recall(self.candidates)
 
     async def _config_changed(self, config: Config) -> None:
+        if config.hidden != self._was_hidden:
+            self._was_hidden = config.hidden
+            await self._close_strangers(dialled_too=True)
+            await self._discover()
+            self.dialer.retry_all()
         await self.sync.use_room()
         await self.reach.consent_changed()
 

@@ -79,6 +79,8 @@ class Peers:
     announcement: Announcement
     hint: str = ""
     reach: Reachability | None = None
+    hidden: bool = False
+    """The setting `hidden` is on, which turns the announcement off."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from tests.support.harness import running, trust_each_other, wait_for
-from tests.support.lan import HostNode, local_network
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.lan import HostNode, ip, local_network
+from tests.support.released import ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
 
@@ -96,3 +98,73 @@ def test_addresses_of_ipv6_that_others_can_use_are_told_and_those_of_one_link_ar
             timeout=60,
         )
         assert done.stdout.split() == ["fd73::5:1"]
+
+
+def test_hosts_with_ipv6_alone_find_each_other(tmp_path: Path) -> None:
+    with local_network() as lan:
+        bridge = lan.bridge()
+        anna = HostNode("Anna", tmp_path, lan.host(bridge, "fd73::1"))
+        bruno = HostNode("Bruno", tmp_path, lan.host(bridge, "fd73::2"))
+        # The bridge of his containers has IPv4, and leads to nobody.
+        ip("-n", bruno.host.name, "link", "add", "boxes", "up", "type", "bridge")
+        ip("-n", bruno.host.name, "address", "add", "172.17.0.1/16", "dev", "boxes")
+        with running(anna, bruno):
+            wait_for("Anna and Bruno to meet", lambda: anna.online() == bruno.online() == 1)
+            wait_for("both announcements", lambda: all(node.events("peer.found") for node in (anna, bruno)))
+            assert anna.pkn("status")["listen"] == ["[fd73::1]:7867"]
+            said = anna.run("doctor").stdout
+            assert "announces itself on this network" in said and "connect to a network" not in said
+            note = anna.publish("# Swifts\n\n" + "They sleep on the wing.\n" * 9000, "--to", "public")
+            wait_for("the long text", lambda: bruno.run("get", note).stdout.count("wing") == 9000)
+
+
+def test_a_hidden_host_finds_a_friend_and_no_stranger_finds_it(tmp_path: Path) -> None:
+    with local_network() as lan:
+        home, cafe = lan.bridge(), lan.bridge()
+        anna = HostNode("Anna", tmp_path, lan.host(home, "10.73.6.1"))
+        bruno = HostNode("Bruno", tmp_path, lan.host(home, "10.73.6.2"))
+        sam = HostNode("Sam", tmp_path, lan.host(cafe, "10.73.7.3"))
+        with running(anna, bruno, sam):
+            wait_for("Bruno to find Anna", lambda: bool(bruno.events("peer.found") and anna.online()))
+            trust_each_other(anna, bruno)
+            anna.pkn("config", "set", "hidden", "true")
+            wait_for("her goodbye", lambda: bool(bruno.events("peer.gone")))
+            for number, node in enumerate((anna, bruno), 1):
+                node.host.join(cafe)
+                node.host.give_address(f"10.73.7.{number}")
+            anna.publish("# Swifts")
+            wait_for("her note", lambda: bruno.titles("swifts", "--local") == ["Swifts"])
+            wait_for("Sam to find Bruno", lambda: bool(sam.events("peer.found") and sam.online()))
+            assert len(set(re.findall(r"instance\W+(\w+)", str(sam.events("peer.found"))))) == 1
+            assert [peer["author"] for peer in sam.pkn("peers")["peers"]] == [bruno.id]
+
+
+@pytest.mark.parametrize("is_released", [False, pytest.param(True, marks=pytest.mark.needs("release"))])
+def test_a_teams_link_works_through_a_friend_in_both_private_networks(
+    tmp_path: Path, is_released: bool
+) -> None:
+    with local_network() as lan:
+        bridge = lan.bridge()
+        anna = HostNode("Anna", tmp_path, lan.host(bridge, "10.73.8.1"))
+        bea = HostNode("Bea", tmp_path, lan.host(bridge, "10.73.9.2"))
+        host = lan.host(bridge, "10.73.8.3")
+        host.add_address("10.73.9.3/24")
+        carla: Node = HostNode("Carla", tmp_path, host)
+        if is_released:
+            carla = ReleasedNode("Carla", tmp_path, "0.5.0", listen="*:7867")
+            carla.network_namespace = host.name
+        anna.mdns = bea.mdns = False
+        with running(anna, bea, carla):
+            for node in (anna, bea):
+                carla.connect(node)
+                trust_each_other(carla, node)
+            anna.pkn("team", "new", "joint")
+            anna.publish("# Formats", "--to", "joint")
+            bea.pkn("join", anna.pkn("invite", "--team", "joint")["invitation"])
+            wait_for("the team's page", lambda: bea.titles("formats", "--local") == ["Formats"])
+            assert bea.pkn("peers", "Anna")["through"] == "Carla"
+            bea.stop()
+            anna.publish("# Hours", "--to", "joint")
+            bea.start()
+            wait_for("the next page", lambda: bea.titles("hours", "--local") == ["Hours"])
+            assert not carla.titles("formats")

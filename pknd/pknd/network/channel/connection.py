@@ -119,7 +119,7 @@ class Connection:
         self._outbox: Mailbox[bytes] = Mailbox(limits.outbox_frames, limits.outbox_bytes)
         self._inbox: Mailbox[m.Message] = Mailbox(limits.inbox_frames, limits.inbox_bytes)
         self._own = OwnRequests(self._put, self._put_first, limits)
-        self._early: bytes | None = None
+        self._early: deque[bytes] = deque()
         self._closing: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()
         self._over = asyncio.Event()
         self._heard_at = self.since
@@ -198,8 +198,28 @@ class Connection:
             return ConnectionEnd(error.code, error.reason)
         if isinstance(message, m.Close):
             return _end_of(message)
-        self._early = frame
+        self._early.append(frame)
         return None
+
+    async def await_admission(self, admit: Callable[[m.Join], Awaitable[m.Joined]]) -> None:
+        """Before `run`: answer only pings and `join`, until one admits the peer. Other frames are kept.
+
+        Raises ChannelError, SocketEnded.
+        """
+        size = 0
+        for _ in range(self._limits.inbox_frames):
+            frame = await self._socket.receive()
+            if (size := size + len(frame)) > self._limits.inbox_bytes:
+                break
+            asked = decode_message(frame, Stage.OPEN)
+            if asked.request is None or not isinstance(asked.message, m.Ping | m.Join):
+                self._early.append(frame)
+                continue
+            reply = await admit(asked.message) if isinstance(asked.message, m.Join) else m.Pong()
+            await self._socket.send(encode_message(m.Envelope(reply, reply=asked.request)))
+            if isinstance(reply, m.Joined) and reply.state is m.JoinState.ADMITTED:
+                return
+        raise ChannelError(CloseCode.OVER_BUDGET, "too much was sent before an invitation")
 
     async def refuse(self, end: ConnectionEnd) -> None:
         """Instead of `run`: say why, and be over."""
@@ -304,7 +324,7 @@ class Connection:
 
     async def _read(self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests) -> NoReturn:
         while True:
-            frame, self._early = self._early or await self._socket.receive(), None
+            frame = self._early.popleft() if self._early else await self._socket.receive()
             self.bytes_in += len(frame)
             envelope = decode_message(frame, Stage.OPEN)
             self.records_in += _records_in(envelope.message)

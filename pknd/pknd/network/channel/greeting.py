@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, PeerAuthenticated, ServerHandshake
-from pkn_protocol.channel.messages import Envelope, Message
+from pkn_protocol.channel.messages import Envelope, Hello, Message
+from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 
 
@@ -26,15 +27,22 @@ async def greet_server(socket: FrameSocket, handshake: ClientHandshake) -> PeerA
 
 
 async def greet_client(
-    socket: FrameSocket, handshake: ServerHandshake, check: Callable[[PeerAuthenticated], None]
+    socket: FrameSocket,
+    handshake: ServerHandshake,
+    check: Callable[[PeerAuthenticated], None],
+    check_claim: Callable[[AuthorId], Awaitable[None]],
 ) -> PeerAuthenticated:
     """Who the dialling side is; `check` may refuse it with a ChannelError before it is welcomed.
+
+    `check_claim` may do so before this side has named its author.
 
     Raises:
         ChannelError: it is not spoken with, or does not want to; SocketEnded: it went away.
     """
     while True:
-        answer, peer = handshake.receive(await _receive(socket))
+        answer, peer = handshake.receive(message := await _receive(socket))
+        if isinstance(message, Hello):
+            await check_claim(message.author)
         if peer is not None:
             check(peer)
         await _send(socket, answer)

@@ -49,6 +49,19 @@ from pknd.network.channel.tls import make_certificate, server_context
 from pknd.storage.config.settings import Listen
 
 _TOKEN_BYTES = 32
+_ADMISSION_SECONDS = 20.0
+"""Time in which a guest of a hidden machine shows an invitation."""
+HIDDEN = "pkn there answers only people whom it knows or has invited"
+
+
+class Gate(Protocol):
+    """The decisions of a machine that may hide from strangers."""
+
+    def shuts_out(self, author: AuthorId) -> bool: ...
+
+    async def expects_guests(self) -> bool: ...
+
+    async def admit(self, peer: PeerAuthenticated, request: m.Join) -> m.Joined: ...
 
 
 class Handlers(Protocol):
@@ -133,6 +146,8 @@ class Network:
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
         """Opens a connection for blocks to a peer that may be behind a router."""
+        self.gate: Gate | None = None
+        self._at_gate = 0
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
             on_channel=self._accept,
@@ -268,7 +283,9 @@ class Network:
         handshake = ServerHandshake(self._local, nonce=self._random_bytes(NONCE_BYTES), token=token)
         try:
             async with asyncio.timeout_at(guest.deadline):
-                peer = await greet_client(frames, handshake, partial(self._check_guest, guest.route))
+                peer = await greet_client(
+                    frames, handshake, partial(self._check_guest, guest.route), self._check_claim
+                )
         except (ChannelError, SocketEnded, TimeoutError) as error:
             guest.refused(await refuse(frames, error))
             return websocket
@@ -277,10 +294,31 @@ class Network:
         connection = self._connection(
             frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
         )
+        if self.gate and self.gate.shuts_out(peer.author) and not await self._admitted(connection, self.gate):
+            await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN))
+            return websocket
         # A task of its own, so that the end of the request does not cut the connection's last words short.
         task = self._tasks.begin(self._attend(connection, None))
         await asyncio.wait((task,))
         return websocket
+
+    async def _check_claim(self, author: AuthorId) -> None:
+        if self.gate and self.gate.shuts_out(author) and not await self.gate.expects_guests():
+            raise ChannelError(CloseCode.BLOCKED, HIDDEN)
+
+    async def _admitted(self, connection: Connection, gate: Gate) -> bool:
+        """Wait for a stranger's invitation. No service knows the connection yet, so it learns nothing."""
+        if self._at_gate >= self._limits.strangers:
+            return False
+        self._at_gate += 1
+        try:
+            async with asyncio.timeout(_ADMISSION_SECONDS):
+                await connection.await_admission(partial(gate.admit, connection.peer))
+        except (ChannelError, SocketEnded, TimeoutError):
+            return False
+        finally:
+            self._at_gate -= 1
+        return self._running is not None
 
     async def _attend(self, connection: Connection, entered: asyncio.Future[Connection] | None) -> None:
         """Serve a connection until it ends, if it is the one that stays."""

@@ -43,7 +43,7 @@ class Dialer:
 
     `clock` gives seconds, `chance` a number in 0 to 1, `known` the devices that were met before. `describe`
     gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
-    device was found.
+    device was found. Targets that it `shuns` are not dialled.
     """
 
     def __init__(
@@ -56,7 +56,9 @@ class Dialer:
         known: Callable[[], list[DeviceId]],
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
+        shuns: Callable[[Key], bool] = lambda key: False,
     ) -> None:
+        self._shuns = shuns
         self.found_by: dict[DeviceId, str] = {}
         self._me = me
         self._connections = connections
@@ -202,6 +204,7 @@ class Dialer:
                 await self._wait(now)
 
     def _choose(self, ready: list[Key], under_way: list[Key], later: int) -> list[Key]:
+        ready = [key for key in ready if not self._shuns(key)]
         # A device that somebody waits for is dialled even if there are enough neighbours.
         awaited = [key for key in ready if any(key in devices for devices in self._awaited)]
         return awaited + self._neighbours.choose(

@@ -76,6 +76,9 @@ class NeighbourCandidates:
     def met(self, device: DeviceId, author: AuthorId | None) -> None:
         self._devices.met(device, author)
 
+    def author(self, key: Key) -> AuthorId | None:
+        return self._devices.author(DeviceId(key)) if isinstance(key, bytes) else None
+
     def describe(self, device: DeviceId) -> NeighbourCandidate[Key]:
         """Describe a device to the dialer. It has the records of its author and of common circles."""
         author, view = self._devices.author(device), self._people.view

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+import re
 import sqlite3
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -27,6 +28,7 @@ from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
+from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
@@ -74,27 +76,38 @@ class PeerDirectory:
 
     async def peers(self) -> Peers:
         found = await self._read()
-        hint = "" if found else self._hint()
-        return Peers(found, self.listening(), self._discovery.announcement, hint, self.reachability())
+        hint, hidden = "" if found else self._hint(), self._config.config.hidden
+        return Peers(found, self.listening(), self._discovery.announcement, hint, self.reachability(), hidden)
 
     async def peer(self, ref: str) -> Peer:
-        everybody = await self._read()
-        text = ref.lower()
-        if len(text) < _LEAST_CHARS or any(c not in "0123456789abcdef" for c in text):
-            raise DomainError(
-                ErrorCode.BAD_REFERENCE,
-                f"{ref!r} is not a device's reference",
-                Notice(f"type {_LEAST_CHARS} or more characters of it", NextStep(Step.LIST_PEERS)),
-            )
-        matching = [peer for peer in everybody if peer.device.startswith(text)]
+        """Find a device by the beginning of its key, by its name, or by its person."""
+        everybody, text = await self._read(), ref.casefold()
+        matching = [peer for peer in everybody if len(text) >= _LEAST_CHARS and peer.device.startswith(text)]
+        matching = matching or await self._named(ref, everybody)
         if not matching:
-            raise DomainError(ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS))
-        if len(matching) > 1:
-            candidates = tuple(Candidate(peer.device[:16], peer.name or "") for peer in matching[:10])
+            if re.fullmatch(f"[0-9a-f]{{{_LEAST_CHARS},}}", text):
+                raise DomainError(
+                    ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS)
+                )
+            hint = f"type a name, or {_LEAST_CHARS} or more characters of a device"
             raise DomainError(
-                ErrorCode.AMBIGUOUS, f"{ref!r} matches several devices", "type more of it", candidates
+                ErrorCode.BAD_REFERENCE, f"no peer is called {ref!r}", Notice(hint, NextStep(Step.LIST_PEERS))
             )
+        if len(matching) > 1:
+            candidates = tuple(Candidate(peer.device[:16], peer.name or "") for peer in matching)
+            raise DomainError(ErrorCode.AMBIGUOUS, f"{ref!r} matches several devices", "name one", candidates)
         return matching[0]
+
+    async def _named(self, name: str, everybody: Sequence[Peer]) -> list[Peer]:
+        try:
+            person = await self._env.store.read(lambda db: find_person(db, self._people.view, name))
+        except DomainError:
+            # A claimed name will do here, since it gives nobody a right.
+            wanted = f" {name.removeprefix('~').casefold()} "
+            return [
+                one for one in everybody if wanted in f" {one.petname or ''} {one.name or ''} ".casefold()
+            ]
+        return [peer for peer in everybody if peer.author == did_key(person)]
 
     async def connect(self, request: ConnectRequest) -> Peer:
         host, port = parse_address(request.address)
@@ -278,6 +291,8 @@ class PeerDirectory:
     def _hint(self) -> str:
         listen, announcement = self.listening(), self._discovery.announcement
         port = listen[0].rpartition(":")[2] if listen else str(DEFAULT_PORT)
+        if self._config.config.hidden:
+            return "this computer hides from strangers, so meet people by an invitation"
         if announcement is Announcement.OFF:
             if listen and all(is_loopback(parse_address(one)[0]) for one in listen):
                 dial = NextStep(Step.CONNECT, {"port": "PORT"})

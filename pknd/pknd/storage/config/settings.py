@@ -82,6 +82,7 @@ class Config:
     name: str | None
     listen: Listen
     mdns: bool
+    hidden: bool
     open_port: bool
     reach: str
     helper: bool
@@ -257,6 +258,13 @@ SETTINGS: dict[str, SettingRule] = {
         "mdns = false",
         "Announce this daemon on the local network, and look for others there.",
         needs_restart=True,
+    ),
+    "hidden": SettingRule(
+        _switch,
+        "false",
+        "true or false",
+        "hidden = true",
+        "Do not announce this machine, and answer only people whom you know or have invited.",
     ),
     "open_port": SettingRule(
         _switch,

@@ -21,7 +21,7 @@ from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.settings.login import run_service
 
 _SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach")
-_SWITCHES = ("mdns",)
+_SWITCHES = ("mdns", "hidden")
 _OPEN_ENDED = ("max_disk", "backup_folder")
 # The limits keep the address within the 8 KiB of a request line.
 _BOOKMARKLET = (

@@ -1,0 +1,69 @@
+"""A machine with the setting `hidden` answers only people whom it knows or has invited."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.harness import Node, running, wait_for
+from tests.support.inside_node import InsideNode, settle
+from tests.support.released import ReleasedNode
+
+
+def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) -> None:
+    with running(anna := InsideNode("Annabelle", tmp_path), sam := InsideNode("Sam", tmp_path)):
+        anna.pkn("config", "set", "hidden", "true")
+        anna.publish("# Swifts", "--to", "public")
+        assert "by the setting hidden" in anna.run("peers").stdout
+        assert "only people whom it knows" in sam.run("connect", anna.address).stderr
+
+        invitation, removed = (anna.pkn("invite")["invitation"] for _ in range(2))
+        anna.pkn("invite", "remove", "2")
+        assert "removed" in sam.run("join", removed).stderr
+        settle(25)
+        assert sam.files_with(b"Annabelle") == sam.files_with(b"Swifts") == anna.pkn("peers")["peers"] == []
+        assert not sam.online()
+
+        sam.pkn("join", invitation)
+        settle()
+        assert sam.titles("swifts", "--local") == ["Swifts"]
+        anna.pkn("untrust", sam.id)
+        settle()
+        assert not anna.online()
+
+
+@pytest.mark.slow
+def test_the_setting_holds_at_once_and_a_waiting_stranger_does_not_delay_the_end(tmp_path: Path) -> None:
+    with running(sam := InsideNode("Sam", tmp_path)), running(anna := InsideNode("Anna", tmp_path)):
+        anna.connect(sam)
+        for value, online in (("true", 0), ("false", 1), ("true", 0)):
+            anna.pkn("config", "set", "hidden", value)
+            settle()
+            assert anna.online() == sam.online() == online
+        anna.pkn("invite")
+        sam.connect(anna)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> None:
+    anna, bruno, laptop = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Laptop"))
+    with running(anna, bruno, old := ReleasedNode("Olga", tmp_path, "0.5.0")):
+        for node in (anna, bruno):
+            node.pkn("config", "set", "hidden", "true")
+        anna.pkn("team", "new", "aero")
+        anna.publish("# Rota", "--to", "aero")
+        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        for guest in (bruno, old):
+            assert guest.pkn("join", link)["state"] == "joined"
+        try:
+            pairing = anna.pkn("device", "invite")["invitation"]
+            laptop.pkn("up", "--join", pairing, "--listen", "127.0.0.1:0", "--no-mdns")
+            wait_for("the page", lambda: all(one.titles("rota", "--local") for one in (bruno, old, laptop)))
+            laptop.connect(bruno)
+            assert anna.pkn("peers", "olga")["author"] == old.id
+            assert bruno.run("peers", "Anna").stdout.count(anna.id) == 2
+            assert "no peer is called 'Zoe'" in anna.run("peers", "Zoe").stderr
+        finally:
+            laptop.run("down")
