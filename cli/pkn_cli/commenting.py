@@ -16,12 +16,19 @@ from pkn_cli.writing import text_given
 from pkn_protocol.control.comments import COMMENT
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ITEM, Comment, ItemDetail, ShowOptions
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
 from pkn_protocol.control.routes import Route
 
 _T = TypeVar("_T")
 _NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
 """Codes if the reference names an item, or the daemon is too old for comments."""
+onward_option = click.option(
+    "--onward/--no-onward",
+    default=None,
+    help="For a question that a friend passed on: let the asker have your words and your name "
+    "(default: ask on a terminal, else no).",
+)
 
 
 def write_comment(
@@ -33,11 +40,25 @@ def write_comment(
     answer: bool = False,
     quote: str | None = None,
     occurrence: int | None = None,
+    onward: bool | None = None,
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
+    if onward is None and not app.json and can_ask() and not comment_named(app, item):
+        onward = _ask_onward(_present(app, item))
     text, seen = _text_with_versions(app, item, words)
-    request = CommentRequest(text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence)
+    request = CommentRequest(
+        text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence, onward=bool(onward)
+    )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
+
+
+def _ask_onward(question: ItemDetail) -> bool:
+    if (passing := question.passing) is None or passing.asker is None or question.trust is Trust.SELF:
+        return False
+    click.echo(harmless(f"{question.author_name} asks this for {passing.asker}."), err=True)
+    return click.confirm(
+        harmless(f"May {passing.readers_in_words} read your answer and your name?"), err=True
+    )
 
 
 def write_mark(app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None) -> None:

@@ -99,6 +99,7 @@ class Daemon:
             mailboxes=faces.mailboxes,
             shelf=library.shelf,
             templates=library.templates,
+            referrals=library.referrals,
             items=library.items,
             editing=library.editing,
             live=library.live,

@@ -125,6 +125,7 @@ def _texts(world: World) -> list[tuple[Item, Text]]:
 
 def _forbidden(world: World, machine: Machine) -> list[str]:
     secrets = [marker for marker, person in world.model.secrets.items() if person != machine.person]
+    secrets += [marker for marker, people in world.model.referred.items() if machine.person not in people]
     minutes = (text for section in world.model.sections for text in section.texts)
     secrets += [text.marker for text in minutes if machine.person not in text.may]
     return secrets + [text.marker for _, text in _texts(world) if machine.person not in text.may]

@@ -138,6 +138,8 @@ class Model:
         self.items: list[Item] = []
         self.secrets: dict[str, str] = {}
         """Markers that were never shared, each with the person who wrote it."""
+        self.referred: dict[str, set[str]] = {}
+        """Markers of questions and answers between friends, each with the people who may have it."""
 
     @property
     def groups(self) -> list[Audience]:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.life.checks import meet, try_other_ways_out
+from tests.life.referrals import refer
 from tests.life.steps import STEPS, Step
 from tests.life.world import NothingToDo, World
 
@@ -25,6 +26,7 @@ def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
     with closing(World(folder, seed)) as world:
         world.begin()
         meet(world)
+        refer(world)
         world.chance.shuffle(steps)
         for step in steps:
             world.model.step += 1
@@ -32,6 +34,7 @@ def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
                 taken.add(step)
             if world.model.step % STEPS_BETWEEN_MEETINGS == 0:
                 meet(world)
+                refer(world)
         meet(world)
         for machine in world.machines.values():
             try_other_ways_out(world, machine)

@@ -34,6 +34,7 @@ class World:
 
     def __init__(self, folder: Path, seed: int) -> None:
         self.folder = folder
+        self.seed = seed
         self.chance = random.Random(seed)
         self.model = Model()
         self.machines = {name: Machine(name, folder) for name in PERSON_AT}
@@ -85,8 +86,8 @@ class World:
             raise NothingToDo
         return self.chance.choice(listed)
 
-    def marker(self) -> str:
-        return "qz" + "".join(self.chance.choices(_LETTERS, k=10))
+    def marker(self, chance: random.Random | None = None) -> str:
+        return "qz" + "".join((chance or self.chance).choices(_LETTERS, k=10))
 
     def tell(self, event: str) -> None:
         """Add to the story that pytest prints after a failure."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.commenting import write_comment
+from pkn_cli.commenting import onward_option, write_comment
 from pkn_cli.context import App
 
 
@@ -16,7 +16,8 @@ from pkn_cli.context import App
 )
 @click.argument("question")
 @click.argument("text", nargs=-1)
-def answer(app: App, question: str, text: tuple[str, ...]) -> None:
+@onward_option
+def answer(app: App, question: str, text: tuple[str, ...], onward: bool | None) -> None:
     """Answer a question.
 
     An answer is a comment on a question. Everybody who can read the question can read your answer and see
@@ -24,4 +25,4 @@ def answer(app: App, question: str, text: tuple[str, ...]) -> None:
 
     TEXT is the answer, or - for standard input. Without TEXT your editor opens.
     """
-    write_comment(app, question, text, answer=True)
+    write_comment(app, question, text, answer=True, onward=onward)

@@ -14,6 +14,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import author_name
+from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_given
 from pkn_protocol.control.discovering import WHO, Experts, WhoRequest
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
@@ -27,7 +28,7 @@ _WORDS_CHARS = 1_000
 
 @command(
     "ask",
-    prints="the question's reference, title, kind and size, and who may read it. On stderr, people who "
+    prints="the question's reference, title, kind and size, and who may read it. On stderr, readers who "
     "may know the answer.",
     examples=[
         "pkn ask 'Why do golf balls have dimples?'",
@@ -41,6 +42,11 @@ _WORDS_CHARS = 1_000
 )
 @click.option("--lang", metavar="L", help="Language, such as en, de or pt-BR (default: detected).")
 @options.audience("Who may read it (default: the setting default_audience).")
+@click.option(
+    "--onward/--no-onward",
+    default=None,
+    help="Let its readers pass it on to a friend, with your name (default: ask on a terminal, else no).",
+)
 def ask(
     app: App,
     text: tuple[str, ...],
@@ -48,30 +54,41 @@ def ask(
     tags: tuple[str, ...],
     lang: str | None,
     audience: str | None,
+    onward: bool | None,
 ) -> None:
     """Ask the people around you a question.
 
-    The question is an item that everybody in its audience can find. People who trust you and have written
-    about the subject see it first in their news.
+    The question is an item that everybody in its audience can find. Readers who have written about the
+    subject see it first in their news. With --onward, a reader can pass it on to a friend who may know, and
+    the answer comes back to you. Anybody may pass on a public question.
 
     TEXT is the question, or - for standard input. Without TEXT your editor opens. Undo: pkn retract.
     """
+    if onward is None and audience not in ("public", "private") and not app.json and can_ask():
+        onward = click.confirm("May its readers pass it on to a friend, with your name?", err=True)
     question = text_given(text, "question")
     request = PublishRequest(
-        text=question, title=title, tags=tags, kind=Kind.QUESTION, audience=audience, lang=lang
+        text=question,
+        title=title,
+        tags=tags,
+        kind=Kind.QUESTION,
+        audience=audience,
+        lang=lang,
+        onward=bool(onward),
     )
     with StatusLine("publishing", enabled=not app.json):
         reply = app.client.json(PUBLISH, request)
-    print_published(app, app.result(Published, reply))
+    published = app.result(Published, reply)
+    print_published(app, published)
     # The question is published, also if this fails.
     with suppress(Failure):
-        _name_experts(app, question)
+        _name_experts(app, question, published.audience)
 
 
-def _name_experts(app: App, question: str) -> None:
+def _name_experts(app: App, question: str, audience: str) -> None:
     # Punctuation before a word would make a phrase or an exclusion.
     words = " ".join(word.strip("\"-:'") for word in question.split())[:_WORDS_CHARS]
-    reply = app.client.json(WHO, WhoRequest(words))
+    reply = app.client.json(WHO, WhoRequest(words, audience=audience))
     others = [one for one in read(Experts, reply).people if one.trust is not Trust.SELF]
     names = [
         author_name(one.author, one.author_name, claimed=one.author_claimed, own=False)
@@ -80,5 +97,6 @@ def _name_experts(app: App, question: str) -> None:
     if names:
         more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
         app.note(
-            f"may know the answer: {', '.join(names)}{more}; they see it in their news if they trust you"
+            f"may know the answer: {', '.join(names)}{more}; "
+            "it is news for those who trust you, or a person who vouches for you"
         )

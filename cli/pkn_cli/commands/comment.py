@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from pkn_cli.command import command
-from pkn_cli.commenting import write_comment, write_mark
+from pkn_cli.commenting import onward_option, write_comment, write_mark
 from pkn_cli.context import App
 from pkn_cli.sign_offs import sign_off_options, write_sign_off
 from pkn_protocol.control.comments import REOPENED, RESOLVED
@@ -39,6 +39,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 @click.option("--still-true", is_flag=True, help="Confirm this version of the item.")
 @click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
 @click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
+@onward_option
 @sign_off_options
 def comment(
     app: App,
@@ -52,6 +53,7 @@ def comment(
     still_true: bool,
     out_of_date: bool,
     solved: bool,
+    onward: bool | None,
     **signing: Any,
 ) -> None:
     """Comment on an item, or reply to a comment.
@@ -85,4 +87,4 @@ def comment(
         mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
         write_mark(app, item, text, mark, reply_to=reply_to)
     else:
-        write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence)
+        write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence, onward=onward)

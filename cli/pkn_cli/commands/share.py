@@ -14,7 +14,10 @@ from pkn_protocol.control.remarks import SHARE, ShareRequest
 @command(
     "share",
     prints="the reference of the share, the item's title, and who may read it.",
-    examples=["pkn share h2kq7xmv3a --note 'The best text on dimples.'"],
+    examples=[
+        "pkn share h2kq7xmv3a --note 'The best text on dimples.'",
+        "pkn share bvztbpekzg --to bea --onward",
+    ],
 )
 @click.argument("item")
 @options.to(
@@ -24,13 +27,18 @@ from pkn_protocol.control.remarks import SHARE, ShareRequest
     help="Who sees it: trusted (the default), public, a team or a person.",
 )
 @click.option("--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
-def share(app: App, item: str, audience: str, note: str) -> None:
+@click.option("--onward", is_flag=True, help="Pass a question on to one person, and bring their answer back.")
+def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
     """Share a public item with your readers.
 
     They find it in their news, even if they do not know its author. A sealed item cannot be shared, because
     its author chose the readers. Undo: pkn retract with the printed reference.
 
+    A question can be passed on to a person whom you trust, if it is public or its asker has allowed that.
+    They get its words and the asker's name. If they agree, this machine copies their answer to the question,
+    as your comment. For a sealed question --onward is implied.
+
     An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """
-    request = ShareRequest(audience, note)
-    print_remark(app, app.answer(SHARE.of(item), request), "shared")
+    shared = app.answer(SHARE.of(item), ShareRequest(audience, note, onward))
+    print_remark(app, shared, "passed on" if shared.kind == "question" else "shared")

@@ -56,6 +56,11 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
         app.note(old_versions_note())
     if found.trust is not Trust.TRUSTED and not now.granted:
         app.note("you get what they publish to trusted people once they trust you too")
+    if found.trust is not Trust.TRUSTED and not now.vouched:
+        app.note(
+            "if you vouch for them, your other friends keep their public notes and get their public "
+            f"questions; everybody can see a vouch: {typed(f'vouch {key_ref(now.id)}')}"
+        )
     if before is not None and before.id != now.id and now.petname == before.petname:
         app.note(f"{key_ref(before.id)} no longer has that name; you do not trust that person")
     if not now.petname:

@@ -22,6 +22,7 @@ from pkn_cli.output.references import (
     place_of_item,
     version_ref,
 )
+from pkn_cli.output.referrals import passing_lines
 from pkn_cli.output.sign_offs import standing_lines
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
@@ -119,7 +120,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
     yield from map(dim, others)
     for verdict in item.verdicts:
         yield from _wrapped(verdict_words(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else ""))
-    for line in standing_lines(item):
+    for line in (*standing_lines(item), *passing_lines(item.passing, reference, own=own)):
         yield from _wrapped(line)
     if item.url:
         yield harmless(item.url)

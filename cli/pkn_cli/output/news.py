@@ -9,6 +9,7 @@ from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of, writers_of
 from pkn_cli.output.references import author_name, chosen_readers, place_of_item
+from pkn_cli.output.referrals import passing_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
@@ -55,6 +56,8 @@ def print_news(line: NewsLine, number: str = "") -> None:
     )
     if is_below:
         click.echo(f"{' ' * len(number)}  {harmless(said)}")
+    for hint in passing_lines(line.passing, ref_of(line.item)):
+        click.echo(dim(f"{' ' * len(number)}  {hint}"))
     if line.event and (more := line.event_words[1]):
         click.echo(dim(f"{' ' * len(number)}  {more}"))
 

@@ -38,7 +38,7 @@ def print_published(app: App, item: Published) -> None:
 def print_remark(app: App, remark: Remark, what: str) -> None:
     """Print what was said about which item, and who may read it."""
     # Comments and shares have references of their own.
-    own = remark.kind in ("comment", "share", "bookmark")
+    own = remark.kind in ("comment", "share", "bookmark", "question")
     _print(app, remark, item_ref(remark.id if own else remark.item), [what, _readers(remark)])
 
 

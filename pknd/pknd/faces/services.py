@@ -54,6 +54,7 @@ from pknd.library.news.service import NewsFeed
 from pknd.library.news.watching import Watching
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
+from pknd.library.referrals import Referrals
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
@@ -210,6 +211,7 @@ class Services:
     collections: Collections
     shelf: Shelf
     templates: Templates
+    referrals: Referrals
     items: Items
     editing: Editing
     live: Live

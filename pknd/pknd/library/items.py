@@ -28,6 +28,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
@@ -128,6 +129,7 @@ class Items:
         *,
         holders: Callable[[], Holders],
         related: RelatedTo,
+        passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
         clock_warning: Callable[[], str | None] = lambda: None,
     ) -> None:
         self._env = env
@@ -145,6 +147,7 @@ class Items:
         self.attaching = Attaching(env, publisher, self.contents)
         self.documents = DocumentPages(env, publisher, self.contents, self.attaching, media)
         self._related = related
+        self._passing = passing
         self._media = media
         self._web_pages = web_pages
         self._bookmarks = BookmarkList(env.store.files)
@@ -423,6 +426,7 @@ class Items:
             return replace(
                 detail,
                 related=self._similar(db, held) if related else (),
+                passing=self._passing(db, held),
                 sign_offs=standing_of(
                     db, files, view, held.record.item_id, joined.ids if joined else [held.record.id]
                 ),

@@ -29,6 +29,7 @@ from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
 from pknd.library.reading.summaries import online_holders
+from pknd.library.referrals import Referrals
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
@@ -88,7 +89,6 @@ class LibraryWing:
         self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         gatherer = Gatherer(env, config, people, holders, discovering.may_know)
-        self.news = NewsFeed(env, config, people, gatherer, holders, lambda: self.sign_offs.to_read())
         self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
         quotes = Quotes(lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS))
@@ -104,7 +104,12 @@ class LibraryWing:
             self.web_page_fetcher,
             holders=holders,
             related=discovering.related_to,
+            passing=lambda db, held: self.referrals.passing(db, held),
             clock_warning=network.clocks.warning,
+        )
+        self.referrals: Referrals = Referrals(env, publisher, remarks, items.contents, discovering)
+        self.news = NewsFeed(
+            env, config, people, gatherer, holders, lambda: self.sign_offs.to_read(), self.referrals.passing
         )
         self.templates = Templates(env, items, self.shelf)
         self.editing = Editing(env, config, people, publisher, items)
@@ -122,6 +127,7 @@ class LibraryWing:
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
+            "referrals": self.referrals.run,
             "edits": partial(self.editing.accepting.run, sync),
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
             "misread": self.misread.run,

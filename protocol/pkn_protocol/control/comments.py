@@ -83,6 +83,8 @@ class Comment:
     quote: Quote | None = field(default=None, kw_only=True)
     resolved: bool = field(default=False, kw_only=True)
     """The thread that this comment begins is resolved. A reply says who did that."""
+    onward: bool = field(default=False, kw_only=True)
+    """This answer to a passed-on question goes back to the asker."""
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

@@ -17,11 +17,12 @@ MOST_RELATED = 100
 @dataclass(frozen=True, slots=True)
 class WhoRequest:
     """`query` as in a query: words, "a phrase", -without. `private`: whether the user's private items
-    count."""
+    count. With `audience`, only its readers are listed."""
 
     query: str
     limit: int = between(1, MOST_EXPERTS, DEFAULT_EXPERTS)
     private: bool = True
+    audience: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

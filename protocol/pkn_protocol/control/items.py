@@ -10,6 +10,7 @@ from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
@@ -55,6 +56,8 @@ class PublishRequest:
     widen: bool | None = None
     folder: str | None = None
     """Its folder in the tree of its circle or author, such as "policies/travel"."""
+    onward: bool = False
+    """The readers of this question may pass it on to a friend, with the user's name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -372,6 +375,8 @@ class ItemDetail:
     """Requests to read it, the user's signature, and its approval."""
     annexes: tuple[Reference, ...] = ()
     """The files that hold its signatures and comments from before it moved."""
+    passing: Passing | None = None
+    """Only for a question."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -6,6 +6,7 @@ from enum import StrEnum
 
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.sign_offs import SIGNATURES_TYPE, ReadRequest
 from pkn_protocol.control.stream import StreamEvent
@@ -70,8 +71,8 @@ EVENT_WORDS = {
 
 class NewsReason(StrEnum):
     """Why something is news. `version`: a new version of what you wrote or took part in; `comment`: a remark
-    on that, and `cutting`: of that, both by somebody within your horizon; `question`: of somebody you trust,
-    on what you may know about; `match`: of a saved question; `published`: by somebody you trust."""
+    on that, and `cutting`: of that, both by somebody within your horizon; `question`: one that you or a
+    friend may answer; `match`: of a saved question; `published`: by somebody you trust."""
 
     VERSION = "version"
     COMMENT = "comment"
@@ -134,6 +135,7 @@ class NewsLine:
     since: int | None = None
     mention_line: str = ""
     new_folder: bool = False
+    passing: Passing | None = None
 
     @property
     def event_words(self) -> tuple[str, str]:

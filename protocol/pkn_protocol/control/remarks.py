@@ -28,6 +28,8 @@ class CommentRequest:
     """The text on each side of the quote."""
     occurrence: int | None = None
     """Counted from 1."""
+    onward: bool = False
+    """This answer to a passed-on question goes back to the asker, with the user's name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,16 +54,21 @@ class TagRequest:
 
 @dataclass(frozen=True, slots=True)
 class ShareRequest:
-    """`audience` is trusted or public."""
+    """`audience` is trusted, public, a team or a person.
+
+    `onward` passes a question on to one person, whose answers may come back. A sealed question implies it.
+    """
 
     audience: str = "trusted"
     note: str = ""
+    onward: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Remark:
     """The record that was written: `kind` is comment, rating, tagging, share, or retraction where something
-    was taken back. A shared entry of a feed gives a bookmark. `item` is the item's id and `title` its title.
+    was taken back. A shared entry of a feed gives a bookmark, and a passed-on question a question.
+    `item` is the item's id and `title` its title.
 
     `readers` is how many people can read it, null for public. `unchanged`: nothing was written, since the
     item has this rating or these tags already.

@@ -79,6 +79,8 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
         return "solution"
     if comment.resolved:
         return "resolved"
+    if comment.onward:
+        return "for the asker"
     return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
 
 

@@ -213,7 +213,7 @@ def _write_item(body: Body) -> dict[str, Value]:
         "cleaned": body.cleaned,
         "ended": body.ended,
         "onward": body.onward or None,
-        "referral": body.referral and {"asker": body.referral.asker, "readers": body.referral.readers},
+        "referral": _some(asker=way.asker, readers=way.readers) if (way := body.referral) else None,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,

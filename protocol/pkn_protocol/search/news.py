@@ -23,7 +23,7 @@ class Reason(StrEnum):
     VERSION = "version"  # another person's version of an item that the reader took part in
     COMMENT = "comment"  # a remark on such an item, from within the horizon
     CUTTING = "cutting"  # a cutting of such an item, from within the horizon
-    QUESTION = "question"  # a trusted person's question on a subject that the reader published on
+    QUESTION = "question"  # a question from within the horizon that the reader or a friend may answer
     MATCH = "match"  # a match of a saved question
     PUBLISHED = "published"  # published or shared by a trusted person
     FEED = "feed"  # an entry of a feed that the reader follows
@@ -82,12 +82,10 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
         return Reason.VERSION
     if arrival.cutting and arrival.near and not arrival.later:
         return Reason.CUTTING
-    if not arrival.trusted:
-        return None
     # An edited question was already reported.
-    if arrival.question and not arrival.later and may_know():
+    if arrival.question and (arrival.near or arrival.trusted) and not arrival.later and may_know():
         return Reason.QUESTION
-    return Reason.PUBLISHED
+    return Reason.PUBLISHED if arrival.trusted else None
 
 
 _SEQ = attrgetter("seq")

@@ -195,7 +195,7 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
     bind(remarks.TAG, to.remarks.tag)
-    bind(remarks.SHARE, to.remarks.share)
+    bind(remarks.SHARE, to.referrals.share)
 
 
 def _shelf(router: Router, to: Services) -> None:

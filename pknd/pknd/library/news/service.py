@@ -22,6 +22,7 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor
@@ -91,7 +92,9 @@ class NewsFeed:
         gatherer: Gatherer,
         holders: Callable[[], Holders],
         to_read: Callable[[], Awaitable[ToRead]] | None = None,
+        passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
     ) -> None:
+        self._passing = passing
         self._to_read = to_read
         self._env = env
         self._gatherer = gatherer
@@ -118,13 +121,13 @@ class NewsFeed:
 
     async def personal(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
-        view, holders, files = self._people.view, self._holders(), self._env.store.files
+        view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> list[NewsLine]:
             unread = self._unread.read(db, self._env.now())
             told, _ = unread.told(limit=None, bundled=bundled, personal=True)
             return [
-                _line(db, files, unread.by_seq[one.newest.seq], one.count, view, holders)
+                self._line(db, unread.by_seq[one.newest.seq], one.count, view, holders)
                 for one in told.lines[skip : skip + limit]
             ]
 
@@ -292,6 +295,14 @@ class NewsFeed:
         finally:
             self._gatherer.remove_watcher(watcher)
 
+    def _line(
+        self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: Holders
+    ) -> NewsLine:
+        """Describe an unread entry, and for a question also who may answer it."""
+        line = _line(db, self._env.store.files, entry, count, view, holders)
+        held = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
+        return line if held is None else replace(line, passing=self._passing(db, held))
+
     def _langs(self, db: sqlite3.Connection) -> set[str]:
         return query_languages(db, self._config.config.lang)
 
@@ -322,10 +333,7 @@ class NewsFeed:
             told, total = unread.told(
                 limit=limit, bundled=bundled, audience=self._audience(circle), after=after
             )
-            lines = [
-                _line(db, self._env.store.files, unread.by_seq[t.newest.seq], t.count, view, holders)
-                for t in told.lines
-            ]
+            lines = [self._line(db, unread.by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
             looked = last_look(db)
             if circle is not None:
                 return News(tuple(lines), total, told.left, told.upto, looked)

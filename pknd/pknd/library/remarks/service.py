@@ -12,6 +12,7 @@ from unicodedata import category
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.references import split_version
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
@@ -22,6 +23,7 @@ from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
+from pkn_protocol.records.referrals import ANSWER_BYTES, referral_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_reason
@@ -115,10 +117,15 @@ class Remarks:
             )
         if request.quote is not None and (request.mark is not None or about != held.record.id):
             raise DomainError(ErrorCode.BAD_REQUEST, "a reply or a mark has no quote", "leave the quote out")
+        if request.onward and (
+            referral_in(held.record) is None or held.record.author == self._env.keys.author
+        ):
+            message = f"{_called(held)} was not passed on to you, so there is no asker behind it"
+            raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary answer")
         if request.mark in THREAD_MARKS:
             return await self._resolve(held, Comment(about, text, mark=request.mark))
         if request.mark is None and request.quote is None:
-            return await self._write(held, "comment", Comment(about, text))
+            return await self._write(held, "comment", Comment(about, text, onward=request.onward))
         base, store = request.base, self._env.store
         if not base and split_version(ref)[1] is None:
             joined = await store.read(lambda db: merged_text(db, store.files, held))
@@ -127,7 +134,9 @@ class Remarks:
             return await self._mark(held, Comment(about, text), request.mark, base)
         read = await store.read(lambda db: _versions_read(db, held, base))
         return await self._write(
-            held, "comment", Comment(about, text, quote=await self.quotes.take(read, request))
+            held,
+            "comment",
+            Comment(about, text, quote=await self.quotes.take(read, request), onward=request.onward),
         )
 
     async def _resolve(self, held: Held, body: Comment) -> Remark:
@@ -136,7 +145,7 @@ class Remarks:
         first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
         marks = await self._env.store.read(lambda db: thread_marks(db, first, view))
         if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARKS.values():
-            return self._told(first, held, unchanged=True)
+            return self.told(first, held, unchanged=True)
         return await self._write(held, "comment", replace(body, about=name_of(first), base=followed(marks)))
 
     async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
@@ -154,7 +163,7 @@ class Remarks:
         marked, recent = await self._env.store.read(work)
         # Do not post the same verdict twice within a minute.
         if recent is not None and recent.shown and recent.record.body == marked:
-            return self._told(recent.record, held, unchanged=True)
+            return self.told(recent.record, held, unchanged=True)
         return await self._write(held, "comment", marked)
 
     async def edit(self, held: Held, request: EditRequest) -> Published:
@@ -185,7 +194,7 @@ class Remarks:
             )
         )
         if text == await self._env.store.read(lambda db: own_words(body, as_written(db, record, body.text))):
-            said = self._told(record, item, unchanged=True)
+            said = self.told(record, item, unchanged=True)
         else:
             said = await self._write(item, "comment", replace(body, text=text), earlier=record)
         return Published(
@@ -213,7 +222,7 @@ class Remarks:
         await self._env.store.read(lambda db: self._check_readers(db, ref, held, shown))
         current = _current(own)
         if current is not None and isinstance(current.body, Rating) and current.body.value == value:
-            return self._told(current, held, unchanged=True)
+            return self.told(current, held, unchanged=True)
         return await self._write(held, "rating", Rating(held.record.id, value), earlier=current)
 
     async def tag(self, ref: str, request: TagRequest) -> Remark:
@@ -240,7 +249,7 @@ class Remarks:
                 ErrorCode.TOO_MANY, f"one person can give it at most {limits.TAGS} tags", "remove some first"
             )
         if current is not None and set(tags) == set(before):
-            return self._told(current, held, unchanged=True)
+            return self.told(current, held, unchanged=True)
         return await self._write(held, "tagging", Tagging(held.record.id, tags), earlier=current)
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
@@ -274,7 +283,7 @@ class Remarks:
         body = Share(held.record.id, note)
         current = _current(own)
         if current is not None and current.body == body and (current.audience or PUBLIC) == audience:
-            return self._told(current, held, unchanged=True)
+            return self.told(current, held, unchanged=True)
         return await self._write(held, "share", body, earlier=current, audience=audience)
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
@@ -292,9 +301,9 @@ class Remarks:
         wanted = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
         ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, web_page, default=audience)
         if isinstance(ready, Unchanged):
-            return self._told(ready.record, held, unchanged=True)
+            return self.told(ready.record, held, unchanged=True)
         [made] = await self._publisher.publish([ready[0].draft])
-        return self._told(made.record, held)
+        return self.told(made.record, held)
 
     def _check_readers(self, db: sqlite3.Connection, ref: str, held: Held, shown: Sequence[str]) -> None:
         check_readers(db, self._people.view, held.record.item_id, shown, typed=ref, now=self._env.now())
@@ -335,13 +344,15 @@ class Remarks:
                 _check_size(body.text, "comment with its quote")
                 hidden = [(at + len(start.encode()), data) for at, data in hidden]
             warnings += unreached
+            if body.onward:
+                _check_size(body.text, "answer", ANSWER_BYTES)
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
         record, _ = await self._publisher.write_record(
             kind, body, audience=readers, item=held.record.item_id, replaces=replaces, hidden=hidden
         )
-        told = self._told(record, held)
+        told = self.told(record, held)
         if isinstance(body, Comment):
             check = partial(comment_warnings, view=self._people.view, about=held.record, text=own_words(body))
             told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
@@ -357,15 +368,22 @@ class Remarks:
                 "retraction", Retraction(), audience=audience, item=name
             )
         await self._env.store.erase_traces()
-        return self._told(record, held)
+        return self.told(record, held)
 
-    def _told(self, record: Record, about: Held, *, unchanged: bool = False) -> Remark:
+    def told(self, record: Record, about: Held, *, unchanged: bool = False) -> Remark:
         audience = record.audience or PUBLIC
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
         view, author = self._people.view, only_member(audience)
         is_passed_on = (
             author is not None and author == about.record.author and about.record.audience is not None
         )
+        if is_passed_on and (referral := referral_in(about.record)) and isinstance(record.body, Comment):
+            friend, is_passed_on = view.name(about.record.author)[0], False
+            readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
+            text = f"{friend}'s computer passes your answer on, with your name, to {readers}"
+            warnings.append(
+                text if record.body.onward else f"{friend} gets it, and {referral.asker} does not"
+            )
         if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
             text = f"{view.name(author)[0]} gets it, and passes it on with your name to the page's readers"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
@@ -441,17 +459,17 @@ def checked_text(text: str, kind: str) -> str:
     return text
 
 
-def _check_size(text: str, kind: str) -> None:
+def _check_size(text: str, kind: str, most: int = limits.TEXT_BYTES) -> None:
     try:
         size = len(text.encode("utf-8"))
     except UnicodeEncodeError:
         raise DomainError(
             ErrorCode.BAD_REQUEST, f"the {kind} is not valid Unicode text", "type it again"
         ) from None
-    if size > limits.TEXT_BYTES:
+    if size > most:
         raise DomainError(
             ErrorCode.TOO_LARGE,
-            f"the {kind} has {size} bytes, and may have {limits.TEXT_BYTES}",
+            f"the {kind} has {size} bytes, and may have {most}",
             "publish a long text as a note of its own",
         )
 

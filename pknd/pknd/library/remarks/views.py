@@ -89,6 +89,7 @@ def comments_of(
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
             quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
+            onward=record.body.onward,
         )
         shown.append(comment)
     return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))

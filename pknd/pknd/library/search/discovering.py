@@ -12,6 +12,7 @@ from pkn_protocol.control.discovering import Expert, Experts, Related, WhoReques
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.query import BadQuery
@@ -26,7 +27,8 @@ from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts
 from pknd.library.search.understanding import Understood, understand
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -72,6 +74,9 @@ class Discovering:
         def work(db: sqlite3.Connection) -> Experts:
             understood = self._understood(db, request)
             ranked, held = self._experts(db, understood, view, question, private=request.private)
+            if (audience := find_audience(view, request.audience or PUBLIC)) != PUBLIC:
+                readers = view.readers(audience)
+                ranked = [one for one in ranked if one.author in readers]
             return Experts(
                 request.query,
                 tuple(
@@ -113,10 +118,25 @@ class Discovering:
         return [one for one, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
-        """Tell whether the user is among the top experts for a question, judged by the question's words."""
-        view = self._people.view
+        """Tell whether the user may answer a question, or knows a friend to whom they may pass it on."""
+        view, record = self._people.view, question.record
+        if referral_in(record) is not None:
+            return True
+        knowing = self.knowing(db, question)
+        # A friend of a friend may trouble only the experts themselves.
+        is_close = view.distance(record.author, record.audience) == 1
+        return view.me in knowing or (is_close and bool(knowing) and may_pass_on(record, record.author))
+
+    def knowing(self, db: sqlite3.Connection, question: Held) -> list[AuthorId]:
+        """List the top experts for a question among the user and their friends outside its team."""
+        view, record = self._people.view, question.record
         ranked, _ = self._experts(db, _query_like(db, question), view)
-        return may_know(ranked, view.me, question.record.author)
+        people = view.trusted - view.members(record.audience or "") | {view.me}
+        return [
+            one.author
+            for one in ranked
+            if one.author in people and may_know(ranked, one.author, record.author)
+        ]
 
     def _experts(
         self,

@@ -147,6 +147,10 @@ def prepare(
         planned = replace(planned, draft=replace(planned.draft, path=folder))
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
+    if request.onward:
+        if planned.draft.captured.kind is not ItemKind.QUESTION:
+            raise DomainError(ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward`")
+        planned = replace(planned, draft=replace(planned.draft, onward=True))
     planned = replace(planned, draft=with_source_hash(planned.draft))
     audience, epochs = planned.draft.audience, {}
     if not request.secret:

@@ -222,6 +222,7 @@ def services(script: Script, home: Home) -> Services:
         collections=every,
         shelf=every,
         templates=every,
+        referrals=every,
         mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,

@@ -23,7 +23,7 @@ NEW = "new"
 """In an editor's address, the draft that leaves the stored ones alone."""
 STORED = "draft"
 """In the field `kept`, the key of a file that lies in the form's draft."""
-_FIELDS = ("to", "folder", "kind", "message", "live", "origin")
+_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
 _NAME = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
 _HAPPENED = {

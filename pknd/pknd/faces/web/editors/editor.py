@@ -29,7 +29,7 @@ from pknd.storage.store.private_drafts import DraftFile, PrivateDraft
 BLANK = dict.fromkeys(
     (
         *("title", "text", "tags", "folder", "kind", "to", "base", "merged", "message", "secret", "widen"),
-        "origin",
+        *("origin", "onward"),
         *("item", "draft", "stamp", "seen", "place", "start", "in_team", "cause", "live", "head"),
     ),
     "",

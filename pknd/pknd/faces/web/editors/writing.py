@@ -75,6 +75,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",
+            onward=sheet.values["kind"] == "question" and sheet.values["onward"] == "yes",
         )
         published = await face.services.items.publish(wanted)
         said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")

@@ -11,6 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.status import NEWER_RELEASE
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.advice import in_words
@@ -60,7 +61,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         members=news.members,
         refused=news.refused,
         roles=news.roles,
-        questions=[(one, await _own_note_on(face, one)) for one in questions],
+        questions=[(one, await _own_note_on(face, one), await _passing(face, one)) for one in questions],
         digest=_digest(news, questions, undelivered),
         undelivered=undelivered,
         circles=await face.circles(counted=True),
@@ -99,6 +100,10 @@ async def _questions(face: Face) -> list[ItemSummary]:
 async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
     alike = await face.services.discovering.related(question.id, limit=_ALIKE)
     return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
+
+
+async def _passing(face: Face, question: ItemSummary) -> Passing | None:
+    return (await face.services.items.show(question.item, fetch=False, timeout_s=0)).passing
 
 
 def _digest(news: News, questions: Sequence[ItemSummary], undelivered: object) -> str:

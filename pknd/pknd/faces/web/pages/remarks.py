@@ -60,7 +60,7 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         if error.code != ErrorCode.CONFLICT:
             raise
         # A section may wait for a removal. The text must outlast that.
-        kept = {name: field(fields, name) for name in ("edit", "reply_to")}
+        kept = {name: field(fields, name) for name in ("edit", "reply_to", "onward")}
         if quote := field(fields, "quote"):
             # The words may be the reason. Without their place they are an ordinary part of the comment.
             fields = {"text": f"“{' '.join(quote.split())}”\n\n{field(fields, 'text')}"}
@@ -97,6 +97,7 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             quote=field(fields, "quote") or None,
             before=field(fields, "before"),
             after=field(fields, "after"),
+            onward=field(fields, "onward") == "yes",
         )
         written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
@@ -125,8 +126,12 @@ async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
 async def _share(sent: web.Request) -> web.StreamResponse:
     face, ref = sent.app[FACE], sent.match_info["item"]
     fields = await face.form(sent)
-    request = ShareRequest(audience=field(fields, "to") or "trusted", note=field(fields, "note").strip())
-    shared = await face.services.remarks.share(ref, request)
+    request = ShareRequest(
+        field(fields, "to") or "trusted", field(fields, "note").strip(), field(fields, "onward") == "yes"
+    )
+    shared = await face.services.referrals.share(ref, request)
+    if shared.kind == Kind.QUESTION:
+        return go_to(f"/items/{ref}")
     # An entry of a feed has become an item of its own.
     return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
 

@@ -49,7 +49,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
     result = await final_result(
         services.query.query(QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True))
     )
-    experts = (await services.discovering.who(WhoRequest(words))).people
+    experts = (await services.discovering.who(WhoRequest(words, audience=request.query.get("to")))).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
     return face.render(
         request,

@@ -6,7 +6,7 @@
   const MOST_CHARS = 400;
   const hints = document.querySelector("#asking");
   const form = hints.closest("form");
-  const { title, text, kind } = form.elements;
+  const { title, text, kind, to } = form.elements;
   let waiting = 0;
   let asked = "";
 
@@ -14,13 +14,14 @@
     const isQuestion = kind?.value === "question" || /[?？؟]\s*$/.test(title.value);
     // With a title, nothing moves above the text while that is typed.
     const words = isQuestion ? (title.value.trim() || text.value.trim()).slice(0, MOST_CHARS) : "";
-    if (words === asked) return;
-    asked = words;
-    const address = `/complete/question?${new URLSearchParams({ q: words })}`;
+    const address = `/complete/question?${new URLSearchParams({ q: words, to: to?.value ?? "" })}`;
+    if (address === asked) return;
+    asked = address;
     const found = words && (await fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => ""));
-    if (words === asked) hints.innerHTML = found.trim();
+    if (address === asked) hints.innerHTML = found.trim();
   };
   form.addEventListener("input", () => {
+    form.querySelector("#onward").hidden = kind?.value !== "question";
     clearTimeout(waiting);
     waiting = setTimeout(look, PAUSE_MS);
   });

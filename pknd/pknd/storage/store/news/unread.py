@@ -43,12 +43,12 @@ _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 """SQL for records of one audience, or of any if the value is NULL."""
 _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
-# Published items are news while their author is trusted. Remarks and cuttings are news while their author or
+# Published items are news while their author is trusted. Personal news stay while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
 _STILL = (
     "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
-    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention')"
+    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
     f" AND (record.author IN (SELECT author FROM near) OR {PASSED_ON_BY_NEAR}))"
     " OR (news.reason = 'mention' AND record.author IN (SELECT person FROM circle_member WHERE present))"
     f" OR (news.reason = 'feed' AND {_FEED} IS NOT NULL) THEN news.reason END"

@@ -1,0 +1,39 @@
+"""Rules for passing a question on, and its answers back (SPEC, Records, Referrals)."""
+
+from __future__ import annotations
+
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.limits import REFERRAL_NAME_BYTES, TEXT_BYTES
+from pkn_protocol.records.model import Item, Record, Referral
+from pkn_protocol.records.rosters import name_in
+
+PASSED_ON = "passed-on"
+"""The mark of an answer's copy."""
+ANSWERS = " answers: "
+ANSWER_BYTES = TEXT_BYTES - REFERRAL_NAME_BYTES - len(ANSWERS)
+"""The longest answer that fits into its copy."""
+MOST_RECIPIENTS, MOST_ANSWERS = 3, 10
+"""People for each question, and answers of each. They bound what strangers write to the asker's readers."""
+
+
+def referral_in(record: Record) -> Referral | None:
+    """Return whose question a record passes on, if it is a referral."""
+    is_for_one = record.kind == "question" and only_member(record.audience or "") is not None
+    body = record.body
+    return body.referral if is_for_one and isinstance(body, Item) and body.derived_from else None
+
+
+def may_pass_on(version: Record, owner: AuthorId | None) -> bool:
+    """Tell whether the readers of a version may quote it to a friend."""
+    body = version.body
+    if version.kind != "question" or version.author != owner or not isinstance(body, Item):
+        return False
+    return body.referral is None and (body.onward or version.audience is None)
+
+
+def readers_of(audience: str | None) -> str:
+    """Describe a question's audience without naming a circle or a person."""
+    if audience is None:
+        return "public"
+    return "asker" if only_member(audience) else "circle" if name_in(audience) else "trusted"
