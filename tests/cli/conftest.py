@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pty
+import re
 import shutil
 import subprocess
 import sys
@@ -21,6 +22,7 @@ from pkn_cli.root import pkn
 from tests.cli.daemon import FakeDaemon
 
 REPOSITORY = Path(__file__).resolve().parents[2]
+_STATUS_LINES = re.compile(r"(?:\r\x1b\[K[^\r\n]*)+\r\x1b\[K")
 Run = Callable[..., Result]
 Terminal = Callable[..., tuple[int, str]]
 
@@ -80,9 +82,14 @@ def _start_on(
 
 @pytest.fixture
 def on_terminal(home: Path) -> Terminal:
-    """`on_terminal("trust", "ada", typed="y\\n")`: a process on a terminal of its own; status and output."""
+    """`on_terminal("trust", "ada", typed="y\\n")`: a process on a terminal of its own; status and output.
 
-    def call(*arguments: str, typed: str = "", **environment: str) -> tuple[int, str]:
+    Any pause can bring out a status line, so those that were cleared again show only `with_progress`.
+    """
+
+    def call(
+        *arguments: str, typed: str = "", with_progress: bool = False, **environment: str
+    ) -> tuple[int, str]:
         master, slave = pty.openpty()
         usual = {"PKN_HOME": str(home), "TERM": "xterm", "PAGER": "cat", "NO_COLOR": ""}
         with os.fdopen(slave, "r+b", buffering=0) as terminal:
@@ -94,6 +101,7 @@ def on_terminal(home: Path) -> Terminal:
             while piece := os.read(master, 65536):
                 output += piece
         os.close(master)
-        return process.wait(timeout=30), output.decode()
+        shown = output.decode()
+        return process.wait(timeout=30), shown if with_progress else _STATUS_LINES.sub("", shown)
 
     return call

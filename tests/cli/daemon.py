@@ -73,6 +73,8 @@ class FakeDaemon:
     home: Path
     answers: dict[tuple[str, str], Answer] = field(default_factory=dict)
     asked: list[Asked] = field(default_factory=list)
+    probes: list[Asked] = field(default_factory=list)
+    """The client's checks for life. Any pause of the test's process can cause one."""
     delays: dict[tuple[str, str], float] = field(default_factory=dict)
     """Seconds that an answer takes: tests of what is shown meanwhile."""
     otherwise: Answer | None = None
@@ -155,7 +157,7 @@ class _Handler(BaseHTTPRequestHandler):
         path = unquote(url.path, errors="surrogateescape")
         body = json.loads(data) if data else None
         asked = Asked(self.command, path, parse_qsl(url.query), body)
-        self.server.daemon.asked.append(asked)
+        (self.server.daemon.probes if path == "/v1/" else self.server.daemon.asked).append(asked)
         try:
             _check(asked, url.path)
         except BadShape as error:

@@ -61,7 +61,7 @@ def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run:
     daemon.stream("POST", "/v1/verify", {"event": "summary", "summary": summary})
     daemon.delays["POST", "/v1/verify"] = seconds
     assert run("verify").exit_code == 0
-    assert len(daemon.asked) > 1, "the daemon was probed meanwhile"
+    assert daemon.probes, "the daemon was probed meanwhile"
 
 
 def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run) -> None:

@@ -49,7 +49,7 @@ def test_one_question_names_a_few_and_says_who_has_them(
 ) -> None:
     _answer(daemon, *["public"] * 4, *["trusted"] * 5, "private")
     status, shown = on_terminal("retract", str(tmp_path), typed="n\n")
-    assert status == 1 and "nothing was retracted" in shown and "\x1b" not in shown.replace("\r\x1b[K", "")
+    assert status == 1 and "nothing was retracted" in shown and "\x1b" not in shown
     assert "Note 0" in shown and "Note 5" not in shown and "and 5 others" in shown
     assert "10 items: 1 private, 4 public, 5 shared with 3 trusted people" in shown
     assert [asked.body.get("dry_run", False) for asked in daemon.asked] == [True]

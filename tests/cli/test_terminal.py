@@ -181,6 +181,6 @@ def test_what_takes_longer_shows_progress_and_takes_it_away(
 ) -> None:
     daemon.on("POST", "/v1/items", PUBLISHED, 201)
     daemon.delays["POST", "/v1/items"] = 0.9
-    status, shown = on_terminal("publish", "https://example.org", NO_COLOR="1")
+    status, shown = on_terminal("publish", "https://example.org", with_progress=True, NO_COLOR="1")
     assert status == 0
     assert "\r\x1b[Kfetching the page\r\x1b[K" in shown
