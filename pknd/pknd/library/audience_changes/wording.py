@@ -140,7 +140,7 @@ def _updates(
         whom, titles = _with_members(people, folder.target), _titles(one.held for one, _ in updates)
         yield f"this updates the copies that {whom} has of {count(len(updates), 'changed page')}: {titles}"
     if edited := [one.held for one, base in updates if folder.copies[one.id].state.heads != (base,)]:
-        yield f"the edits that were made there stay, and both versions show in a conflict: {_titles(edited)}"
+        yield f"their edits of {_titles(edited)} stay; if you both changed a passage, both wordings show"
     if current:
         yield f"you have copied {count(current, 'page')} there already, with no change since"
     for state in folder.items:
