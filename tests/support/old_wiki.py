@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import sqlite3
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Protocol
+from types import SimpleNamespace
+from typing import Any, Protocol
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest
@@ -22,12 +24,12 @@ from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import Comment
+from pkn_protocol.records.model import Comment, Record
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.contents.payloads import plan_payload
+from pknd.library.publishing.gate import Gate, RecordDraft, sign_draft
 from pknd.library.publishing.publisher import Draft, Made
-from pknd.storage.store.records.batch import Arrival
 from tests.support.authoring import seen
 from tests.support.inside import Inside
 from tests.support.office import invite, join
@@ -129,14 +131,13 @@ async def newcomer(folder: Path, stages: Stages, versions: int) -> None:
 async def many_comments(folder: Path, stages: Stages) -> None:
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
         audience, publisher = _circle(anna), bruno.daemon.library.publisher
-        sign = partial(publisher._sign, audience=audience, epoch=await publisher.epoch(audience), dated=None)
         for comments, measure in stages.items():
             item = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}"))
             said = (
-                sign("comment", Comment(item, f"Week {n} is mine."), item=item, replaces=())
+                RecordDraft("comment", audience, item, body=Comment(item, f"Week {n} is mine."), premises=())
                 for n in range(comments)
             )
-            await publisher.write([], records=[Arrival(wire, record) for record, wire in said])
+            await publisher.commit(list(said))
             await settle()
             await measure("showing", partial(_view, browser, f"/items/{cid_text(item)}", "Step 11"))
 
@@ -234,7 +235,7 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
     audience, publisher = _circle(anna), anna.daemon.library.publisher
     texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
     firsts = await write(anna, [Draft(_page(text), audience, path="/ops") for text in texts])
-    epoch, made = await publisher.epoch(audience), list[Made]()
+    made = list[Made]()
     for first, text in zip(firsts, texts, strict=True):
         earlier = [first.record]
         for number in range(1, versions):
@@ -245,15 +246,26 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
             body = replace(body_of(first.record), payload=plan.payload, owner=first.record.author, placed=0)
             # The sixth of ten is written beside the fifth.
             replaced = earlier[: -1 if number % 10 == 6 else None][: -REPLACES - 1 : -1]
-            record, wire = people[number % len(people)].daemon.library.publisher._sign(
-                "page", body, audience, epoch, first.record.id, tuple(one.id for one in replaced), None,
-                time=first.record.time + number,
-            )  # fmt: skip
+            ids = tuple(one.id for one in replaced)
+            draft = RecordDraft("page", audience, first.record.id, ids, body=body, premises=())
+            record = sign_draft(people[number % len(people)].env, draft, time=first.record.time + number)
             earlier.append(record)
-            made.append(Made(record, wire, plan, Draft(captured, audience), first.sketch))
+            made.append(Made(record, plan, Draft(captured, audience), first.sketch))
+
+    def store(some: list[Made], db: sqlite3.Connection) -> None:
+        # Each writer's own device seals.
+        gates = {one.env.keys.author: Gate(db, one.env, publisher.people) for one in people}
+        gate: Any = SimpleNamespace(
+            seal=lambda record: gates[record.author].seal(record), store_hidden=lambda *_: None
+        )
+        publisher._store_versions(db, gate, some)
+        sent[:] = [record for one in gates.values() for record in one.travelling]
+
+    sent = list[Record]()
     await settle(versions / 1000)
     for start in range(0, len(made), _AT_ONCE):
-        await publisher.write(made[start : start + _AT_ONCE])
+        await anna.env.store.write(partial(store, made[start : start + _AT_ONCE]))
+        publisher.announce_wire(list(sent))
         await settle()
     return [cid_text(one.record.id) for one in firsts]
 

@@ -14,7 +14,7 @@ class Upload:
 
     item: str
     size: int
-    publish: Callable[[], Awaitable[None]]
+    publish: Callable[[], Awaitable[object]]
     warnings: tuple[str, ...] = ()
 
 

@@ -32,6 +32,7 @@ from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.places import Placement
@@ -62,7 +63,9 @@ from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
@@ -85,7 +88,7 @@ from pknd.library.versions.editors import check_may_edit, check_not_ended, way_t
 from pknd.library.versions.history import history_of
 from pknd.library.versions.item_text import ItemText, held_versions
 from pknd.library.versions.shown_text import fetch_shown, fetch_versions, joined_payload, with_joined
-from pknd.library.versions.successors import check_not_erased, note_on_others, notes_on_past
+from pknd.library.versions.successors import note_on_others, notes_on_past
 from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.trust.audiences import audience_label, find_audience, find_circle
@@ -159,6 +162,9 @@ class Items:
 
     async def publish(self, request: PublishRequest) -> Published:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""
+        return await replanning(partial(self._publish, request))
+
+    async def _publish(self, request: PublishRequest) -> Published:
         default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
@@ -182,10 +188,7 @@ class Items:
             await self._note_standalone(request, ready.record)
             return await self.told(ready.record, ready.notes, unchanged=True)
         planned, made = ready
-        if made is None:
-            [made] = await publisher.publish([planned.draft])
-        else:
-            await publisher.write([made])
+        await publisher.commit([made])
         await self._note_standalone(request, made.record)
         place = await asyncio.to_thread(self.note_on_place, made.draft)
         # A conflict is among the notes on any new version.
@@ -229,14 +232,14 @@ class Items:
     ) -> Published:
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | RecordDraft | None]:
+        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | RecordDraft | ItemState]:
             named = find_record(db, ref)
-            if isinstance(named.record.body, Comment):
-                return named, request, None
             state = state_of(db, named.record.item_id)
+            if isinstance(named.record.body, Comment):
+                return named, request, state
             asked = request if is_suggested else self.mentions.publishable(db, request, named)
             if asked.suggest or way_to_edit(db, state, view) == THROUGH_AUTHOR:
-                return named, asked, None
+                return named, asked, state
             is_head = named.record.id in (*state.heads, *state.readable)
             if state.is_trashed and asked == EditRequest(restore=True) and is_head:
                 check_not_ended(state)
@@ -251,12 +254,12 @@ class Items:
         named, asked, planned = await store.read(plan)
         if isinstance(planned, EditPlan):
             return await self._write_edit(planned, file, is_suggested=is_suggested)
-        if planned is not None:
-            await self._publisher.write([], records=await self._publisher.sign([planned]))
+        if isinstance(planned, RecordDraft):
+            await self._publisher.commit([planned])
             return await self.told(named.record, ("it is out of the trash",) if asked.restore else ())
         if isinstance(named.record.body, Comment):
-            return await self._remarks.edit(named, asked)
-        sent = await suggest(self._env, self._publisher, self.contents, named, asked)
+            return await self._remarks.edit(planned, named, asked)
+        sent = await suggest(self._env, self._publisher, self.contents, planned, named, asked)
         return replace(sent, warnings=(*sent.warnings, *filter(None, [self._clock_warning()])))
 
     async def _write_edit(self, plan: EditPlan, file: str | None, *, is_suggested: bool) -> Published:
@@ -274,7 +277,11 @@ class Items:
         has_new_text = not is_same and (request.path is not None or request.text is not None)
         draft = replace(
             draft_next(
-                held.record, replace(captured, kind=plan.kind), plan.replaces, has_new_text=has_new_text
+                plan.state,
+                held.record,
+                replace(captured, kind=plan.kind),
+                plan.replaces,
+                has_new_text=has_new_text,
             ),
             expires=None,  # An edit keeps a feed's entry for good.
             written_at=None if file is None else Path(file),
@@ -284,7 +291,7 @@ class Items:
             writers=plan.shared.writers if plan.shared else (),
             shared_draft=plan.shared.draft if plan.shared else None,
         )
-        [made] = await self._publisher.publish([draft], along=lambda db: check_not_erased(db, held.record))
+        [made] = await self._publisher.publish([draft])
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:
             on_file = note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)

@@ -8,6 +8,7 @@ from base64 import b32decode
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, split_version, without_address
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.rosters import name_in
@@ -304,3 +305,8 @@ def _by_title(typed: str) -> NextStep:
 def _decoded(text: str) -> bytes:
     data = text[1:].upper()
     return b32decode(data + "=" * (-len(data) % 8))[:CID_BYTES]
+
+
+def find_with_state(db: sqlite3.Connection, typed: str) -> tuple[Held, ItemState]:
+    held = find_item(db, typed)
+    return held, state_of(db, held.record.item_id)

@@ -17,7 +17,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REFERRAL_NAME_BYTES
-from pkn_protocol.records.model import Comment, Record, Referral, Retraction
+from pkn_protocol.records.model import Comment, Record, Referral
 from pkn_protocol.records.referrals import (
     ANSWER_BYTES,
     ANSWERS,
@@ -35,8 +35,10 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.gate import RecordDraft, retraction_draft
+from pknd.library.publishing.premises import goes_on, same_heads, same_remarks
 from pknd.library.publishing.publisher import Draft, Publisher
-from pknd.library.references import find_item
+from pknd.library.references import find_with_state
 from pknd.library.remarks.service import Remarks, audience_of_remark, check_secret, checked_text
 from pknd.library.search.discovering import Discovering
 from pknd.library.versions.history import named
@@ -48,7 +50,7 @@ from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import current_remark, name_of, own_remarks
-from pknd.storage.store.records.states import current_version, owner_of
+from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER
 
 _SUGGESTED = 2
@@ -93,9 +95,8 @@ class Referrals:
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
         store, view = self._env.store, self._publisher.people
-        held = await store.read(lambda db: find_item(db, ref))
-        record = held.record
-        owner = await store.read(lambda db: owner_of(db, record.item_id))
+        held, state = await store.read(lambda db: find_with_state(db, ref))
+        record, owner = held.record, state.owner
         is_asked = record.kind == "question" and owner != view.me
         if not (request.onward or (is_asked and record.audience)):
             return await self._remarks.share(ref, request)
@@ -116,9 +117,8 @@ class Referrals:
             raise DomainError(ErrorCode.TOO_MANY, message, "delete one of those questions first")
         if body_of(record).payload is not None:
             await self._contents.need(held, _FETCH_SECONDS)
-        [made] = await self._publisher.publish(
-            [await asyncio.to_thread(self._draft, held, audience, request.note)]
-        )
+        draft = await asyncio.to_thread(self._draft, held, audience, request.note)
+        [made] = await self._publisher.publish([replace(draft, premises=(same_heads(state),))])
         return self._remarks.told(made.record, held)
 
     def _draft(self, held: Held, audience: str, note: str) -> Draft:
@@ -140,26 +140,24 @@ class Referrals:
 
     async def run(self) -> None:
         """Keep copying answers, and retracting the words that their writers took back."""
-        store, write = self._env.store, self._publisher.write_record
+        store, commit = self._env.store, self._publisher.commit
         changed = store.changes.wakeup(Topic.REMARKS, Topic.STATES, Topic.PEOPLE)
         while True:
             await store.pause.wait()
             outdated, due = await store.read(lambda db: (dict(self._outdated(db)), list(self._due(db))))
             for name, audience in outdated.items():
-                await write("retraction", Retraction(), audience=audience, item=name)
+                await commit([retraction_draft(audience, name)])
                 await store.erase_traces()
-            for item, audience, copy in due:
-                # Without this note, a copy that the user deletes would be written again.
-                note = partial(COPIED_ANSWER.of(copy.base[-1]).put, value=b"")
+            for copy in due:
                 try:
-                    await write("comment", copy, audience=audience, item=item, along=note)
+                    await commit([copy])
                 except DomainError as error:
                     # A section may wait for a removal. The next change tries again.
                     log.event("answer.not_passed_on", LogLevel.WARNING, reason=error.code)
             await changed.wait(gather=_GATHER_SECONDS)
 
-    def _due(self, db: sqlite3.Connection) -> Iterator[tuple[Cid, str, Comment]]:
-        """Yield the copies to write, each after its question and audience."""
+    def _due(self, db: sqlite3.Connection) -> Iterator[RecordDraft]:
+        """Yield the copies to write."""
         view = self._publisher.people
         copied = {version for _, _, version in self._copies(db)}
         for referral, item in self._referrals(db):
@@ -183,7 +181,15 @@ class Referrals:
                     text = self._name(person) + ANSWERS + clipped(words, ANSWER_BYTES)
                     base = tuple(dict.fromkeys((name, version)))
                     copy = Comment(question.record.id, text, base=base, mark=PASSED_ON)
-                    yield item, audience_of_remark(db, question, view), copy
+                    yield RecordDraft(
+                        "comment",
+                        audience_of_remark(db, question, view),
+                        item,
+                        body=copy,
+                        # Without this note, a copy that the user deletes would be written again.
+                        along=partial(COPIED_ANSWER.of(version).put, value=b""),
+                        premises=[goes_on(state_of(db, item)), same_remarks(db, referral.item_id)],
+                    )
 
     def _outdated(self, db: sqlite3.Connection) -> Iterator[tuple[Cid, str | None]]:
         """Yield the referrals and copies to retract, each with its audience."""

@@ -24,7 +24,7 @@ from pkn_protocol.records.model import Retraction
 from pkn_protocol.records.places import Placement
 from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.editing.placing import place_draft
-from pknd.library.publishing.publisher import RecordDraft
+from pknd.library.publishing.gate import RecordDraft
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
@@ -34,6 +34,7 @@ from pknd.storage.store.records.lookup import get, versions
 from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.states import state_of
 from tests.support.disk import files_with
+from tests.support.forging import end_as_moved, write_record
 from tests.support.harness import running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -82,7 +83,7 @@ async def retract_as_released(who: Inside, page: str) -> None:
     """Retract a page whoever wrote on it, as 0.3 does."""
     item = parse_cid(page)
     audience = who.env.store.read_now(lambda db: state_of(db, item).audience)
-    await who.daemon.library.publisher.write_record("retraction", Retraction(), audience=audience, item=item)
+    await write_record(who.daemon, "retraction", Retraction(), audience=audience, item=item)
     await settle()
 
 
@@ -93,8 +94,8 @@ async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
         lambda db: [held.record for one in named if (held := get(db, parse_cid(one)))]
     )
     fields = drop_fields(records, parse_cid(about), state.owner)
-    drafts = [RecordDraft("drop", state.audience, item, *one) for one in fields]
-    await publisher.write([], records=await publisher.sign(drafts))
+    drafts = [RecordDraft("drop", state.audience, item, *one, premises=()) for one in fields]
+    await publisher.commit(drafts)
     await settle()
 
 
@@ -103,7 +104,7 @@ async def place(who: Inside, page: str, *, trash: bool | None = None, path: str 
     state = who.env.store.read_now(lambda db: state_of(db, parse_cid(page)))
     said = Placement(None if trash is None else state.heads if trash else (), path)
     draft = who.env.store.read_now(lambda db: place_draft(db, state, said))
-    await publisher.write([], records=await publisher.sign([draft]))
+    await publisher.commit([draft])
     await settle()
 
 
@@ -197,7 +198,7 @@ async def test_an_admins_drop_leaves_only_the_users_own_lines(office: Office) ->
     assert "Password hunter2." in await text_at(anna, (await kept(anna))[0].id)
 
     # Bruno's clean version only took over Anna's lines, which he must not keep when she erases the page.
-    await anna.daemon.library.items.erasing.item(parse_cid(page))
+    await end_as_moved(anna.daemon, page)
     await settle()
     [copy] = await kept(bruno)
     assert "Five." in await text_at(bruno, copy.id) and not await traces(bruno, b"Four.")
@@ -256,7 +257,7 @@ async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     path.unlink()
     with monkeypatch.context() as patch:
         patch.setattr(KeptWords, "_keep", lambda *_: asyncio.Event().wait())
-        await bruno.daemon.library.items.erasing.item(parse_cid(file))
+        await end_as_moved(bruno.daemon, file)
         await settle()
         assert await kept(chiara) == []
         await office.stop(chiara)

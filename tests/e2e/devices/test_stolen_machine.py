@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.records.removed_devices import is_complete
+from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.links import dial
 from tests.support.machines import another_machine, befriend, join
@@ -98,7 +99,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
                 await dial(b, thief)
             [choir] = b.social.people.view.circles
             for writer, audience in ((a, "trusted"), (a, "private"), (b, "trusted"), (b, choir)):
-                assert (await writer.library.publisher.epoch(audience)).tag not in keys_at(laptop)
+                assert (await key_of(writer, audience)).tag not in keys_at(laptop)
 
             async with dario.running() as d:
                 await dial(d, a)
@@ -240,7 +241,7 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
             assert comments(chiara) == {"kind"}
             assert bruno.env.keys.device not in thief.network.sync.peers()
             for writer in (a, b):
-                assert (await writer.library.publisher.epoch(garden)).tag not in keys_at(laptop)
+                assert (await key_of(writer, garden)).tag not in keys_at(laptop)
             assert titles(laptop) == {"His", "Beds"}
 
 

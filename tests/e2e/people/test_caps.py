@@ -17,6 +17,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync import agreement
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
 from pknd.storage.store.records.ingest import ingest
+from tests.support.forging import write_record
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.people import NOW, Person
@@ -156,9 +157,7 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
         await anna.config.set("max_disk", "16MiB")
         for _ in range(2 * SMALL_CAP_BYTES // 12_000):
             item, padding = record_cid(os.urandom(32)), os.urandom(12_000)
-            await b.library.publisher.write_record(
-                "retraction", Retraction(), item=item, extra={"padding": padding}
-            )
+            await write_record(b, "retraction", Retraction(), item=item, extra={"padding": padding})
         await befriend(anna, bruno)
         await settle()
         assert await is_told()

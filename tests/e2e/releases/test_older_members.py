@@ -10,6 +10,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
 from pknd.social.circles import older_members
 from tests.support.comparisons import Comparisons
+from tests.support.forging import write_record
 from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.homes import kill_in_migration
 from tests.support.inside_node import Background, InsideNode
@@ -82,9 +83,7 @@ def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
             daemon = anna.inside.daemon
             [circle] = daemon.social.people.view.circles
             Background.current().run(
-                daemon.library.publisher.write_record(
-                    "retraction", Retraction(), audience=circle, item=parse_cid(early)
-                )
+                write_record(daemon, "retraction", Retraction(), audience=circle, item=parse_cid(early))
             )
             wait_for("Nadia to obey", lambda: not nadia.titles("Three", "--local"))
             for one in (anna, nadia):

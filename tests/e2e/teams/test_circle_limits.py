@@ -20,6 +20,7 @@ from pknd.social.circles.rosters import take_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.social.circles import epochs_of
+from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.people import Person
@@ -39,7 +40,7 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
         await note(bruno, "His")
         await settle()
         assert titles(chiara) == {"Before", "His"}
-        epoch, members = await a.library.publisher.epoch("trusted"), {chiara.env.keys.author: 0}
+        epoch, members = await key_of(a, "trusted"), {chiara.env.keys.author: 0}
         roster = seal_roster("mine", 0, members, owner=bruno.env.keys.author, epoch=epoch, nonce=bytes(24))
         [grant] = await bruno.env.store.write(
             lambda db: sign_grants(db, bruno.env, epoch, members, earlier=[], extra={ROSTER_FIELD: roster})
@@ -105,14 +106,14 @@ async def test_the_past_of_a_circle_has_nothing_of_a_deleted_one_of_its_name(tmp
         await befriend(anna, bruno)
         await a.social.circles.new("garden", CircleRequest())
         await note(anna, "Old", "garden")
-        old = await a.library.publisher.epoch(*a.social.people.view.circles)
+        old = await key_of(a, *a.social.people.view.circles)
         await a.social.circles.delete("garden")
         await a.social.circles.new("garden", CircleRequest())
         await note(anna, "New", "garden")
         circle = await a.social.circles.add("garden", CircleRequest(("Bruno",), past=True))
         assert [one.past for one in circle.members] == [True]
         # Whoever has the key of an epoch opens the earlier keys in all of its grants.
-        new = await a.library.publisher.epoch(*a.social.people.view.circles)
+        new = await key_of(a, *a.social.people.view.circles)
         for grant in await anna.env.store.read(lambda db: list(of_kind(db, "grant"))):
             assert not {old, new} <= set(open_grant(grant.record, anna.env.keys.device_key))
         await settle()

@@ -20,6 +20,7 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.transfer.exporting.feed_writer import FeedWriter
+from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.links import dial
 from tests.support.machines import befriend
@@ -62,13 +63,13 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         assert titles(anna) == titles(chiara) == {"Early", "Later", "Weeds"}
 
         [garden] = a.social.people.view.circles
-        old_key = await b.library.publisher.epoch(garden)
+        old_key = await key_of(b, garden)
         await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await note(anna, "Without him", "garden")
         await settle()
         assert not b.social.people.view.circles
         assert "Without him" in titles(chiara)
-        assert (await a.library.publisher.epoch(garden)).tag not in keys_at(bruno)
+        assert (await key_of(a, garden)).tag not in keys_at(bruno)
         with pytest.raises(DomainError, match="no longer in garden"):
             await note(bruno, "Still here", "garden")
         keys = bruno.env.keys
@@ -80,7 +81,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
             body=Item("Late"),
             audience=garden,
         )
-        for epoch in (old_key, await b.library.publisher.epoch("trusted")):
+        for epoch in (old_key, await key_of(b, "trusted")):
             sealed = seal_record(late, epoch=epoch, key=keys.device_key, nonce=bytes(24))
             assert list((await a.network.sync.take_packed([sealed.block], keys.author)).refused) == [
                 "not of this circle"

@@ -29,6 +29,7 @@ from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.library.publishing.attachments import MARKUP, attachments_of, is_only_attached, orphaned_attachments
 from pknd.library.publishing.bookmarks import is_feed_entry
+from pknd.library.publishing.premises import Premise
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.references import find_item
@@ -98,6 +99,7 @@ class AudienceChangePlan:
     annexes: AnnexPlan | None = None
     source: bytes | None = None  # names the original in a folder's copy
     base: Held | None = None  # the version of an earlier copy that this one updates
+    premises: tuple[Premise, ...] = ()
 
 
 def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
@@ -288,6 +290,7 @@ def _replaced_item(
             later.is_attached and not (is_attachment or state.is_attached)
         ):
             continue
+        # Up to 0.5 a move took several commits, and an edit could follow the copy.
         # Rows are numbered in the order of arrival, whatever the clocks say.
         first = get(db, later.item)
         if held.record.item is None or (first and all(one.rowid < first.rowid for one in heads)):

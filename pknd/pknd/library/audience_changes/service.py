@@ -14,7 +14,6 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import NOWHERE
@@ -25,6 +24,13 @@ from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
 from pknd.library.audience_changes.earlier_copies import is_current
+from pknd.library.audience_changes.endings import (
+    deletions,
+    last_versions,
+    left_attachments,
+    note_on_former,
+    premises_of,
+)
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
     Ending,
@@ -32,7 +38,6 @@ from pknd.library.audience_changes.plan import (
     changeable_item,
     plan_audience_change,
 )
-from pknd.library.audience_changes.signatures import AnnexPlan
 from pknd.library.audience_changes.wording import (
     erased_records,
     folder_sentences,
@@ -41,14 +46,16 @@ from pknd.library.audience_changes.wording import (
     summary_of,
 )
 from pknd.library.contents.secret_check import check_secret
-from pknd.library.deleting.annexes import annex_drafts, annexes_of, signed_texts
-from pknd.library.deleting.kept_history import history_drafts
+from pknd.library.deleting.annexes import signed_texts
+from pknd.library.deleting.plans import Erasure
 from pknd.library.deleting.service import Deleting
-from pknd.library.editing.copies import body_of, new_item_draft, notice_draft, stored, with_ids
+from pknd.library.editing.copies import body_of, new_item_draft, stored, with_ids
 from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import replanning, same_heads
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
@@ -83,25 +90,31 @@ class ItemReaders:
         async with self._turn:
             if request.circle is not None:
                 return await self._change_folder(ref, request)
-            store, people, now = self._env.store, self._publisher.people, self._env.now()
-            plan, captured = await self._planned(ref, request)
-            if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
-                said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
-                return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
-            await store.read(lambda db: _check_refusals(db, [plan], people))
-            lines = await store.read(lambda db: tuple(sentences(db, plan, people, now)))
-            told = await store.read(lambda db: summary_of(db, self._env, [plan], people, lines))
-            if request.dry_run:
-                return told
-            if not request.confirmed:
-                await self._check_harmless(plan)
-            return replace(told, published=await self._published(plan, captured))
+            return await replanning(partial(self._change_item, ref, request))
+
+    async def _change_item(self, ref: str, request: ReadersRequest) -> ReadersChanged:
+        store, people, now = self._env.store, self._publisher.people, self._env.now()
+        plan, captured = await self._planned(ref, request)
+        if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
+            said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
+            return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
+        await store.read(lambda db: _check_refusals(db, [plan], people))
+        lines = await store.read(lambda db: tuple(sentences(db, plan, people, now)))
+        told = await store.read(lambda db: summary_of(db, self._env, [plan], people, lines))
+        if request.dry_run:
+            return told
+        if not request.confirmed:
+            await self._check_harmless(plan)
+        return replace(told, published=await self._published(plan, captured))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
         store, people, now = self._env.store, self._publisher.people, self._env.now()
         folder = await store.read(lambda db: find_folder(db, path, request, people))
         plans, moved, left, current = [], [], [], 0
+
+        async def move(item: Cid) -> Published:
+            return await self._published(*await self._planned(cid_text(item), request, folder))
 
         @contextmanager
         def or_leave(item: Cid, title: str) -> Iterator[None]:
@@ -137,9 +150,7 @@ class ItemReaders:
             for item in (plan.item for plan in plans):
                 # Each move changes the links and attachments of the next.
                 with or_leave(item.id, body_of(item.held).title):
-                    moved.append(
-                        await self._published(*await self._planned(cid_text(item.id), request, folder))
-                    )
+                    moved.append(await replanning(partial(move, item.id)))
         return replace(told, plan=lines, moved=tuple(moved), left=tuple(left))
 
     def _is_copied(self, plan: AudienceChangePlan) -> bool:
@@ -155,14 +166,20 @@ class ItemReaders:
     ) -> tuple[AudienceChangePlan, Captured]:
         """Plan one item's audience change, download the content to copy, and scan it for secrets."""
         store, people = self._env.store, self._publisher.people
-        held = await store.read(lambda db: changeable_item(db, ref, people))
+        held, state = await store.read(
+            lambda db: (found := changeable_item(db, ref, people), state_of(db, found.record.item_id))
+        )
         await self._need(held)
         await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
         captured = await asyncio.to_thread(stored, store, held, people)
         text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
-        plan = await store.read(
-            lambda db: plan_audience_change(db, store.files, held, text, request, people, folder)
-        )
+
+        def work(db: sqlite3.Connection) -> AudienceChangePlan:
+            same_heads(state)(db)
+            plan = plan_audience_change(db, store.files, held, text, request, people, folder)
+            return replace(plan, premises=tuple(premises_of(db, plan)))
+
+        plan = await store.read(work)
         if widens(plan.item.audience, plan.audience, people):
             await asyncio.to_thread(_check_secret, text, plan.audience)
         for one in (plan.item, *plan.attachments):
@@ -194,75 +211,38 @@ class ItemReaders:
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
-        """Carry out a plan to change who can read an item. Return the new item's record and any warnings."""
+        """Carry out a plan in one transaction. Return the new item's record and any warnings."""
         await self._fetch_past(plan)
-        # The copies are published before the old items end, so an interruption loses nothing.
-        new: dict[Cid, Cid] = {}
-        notes = []
+        store, publisher, people = self._env.store, self._publisher, self._publisher.people
+        erasing, retracting = self._deleting.erasing, self._deleting.retracting
+        left = await store.read(lambda db: left_attachments(db, plan, people))
+        records, new, problems = await retracting.withdrawal(left)
+        notes, copies = [f"{title!r} {problem}" for title, problem in problems], dict[Cid, Record]()
+
+        def copy(one: ReplacedItem) -> Record:
+            draft = self._draft(plan, one, new)
+            notes.extend(f"{draft.captured.title!r}: {note}" for note in self._items.note_on_place(draft))
+            records.append(made := publisher.make_file(draft))
+            return made.record
+
+        def end(db: sqlite3.Connection) -> tuple[list[Draft], list[Erasure | RecordDraft]]:
+            for check in plan.premises:
+                check(db)  # An outdated plan may lack the records that are read here.
+            notes.extend(note_on_former(db, people, plan))
+            drafts = last_versions(db, self._env, people, plan, copies)
+            return drafts, list(deletions(db, retracting, people, plan))
+
         for one in (*plan.attachments, plan.item):
-            if one.done is None:
-                draft = await asyncio.to_thread(self._draft, plan, one, new)
-                record = (await self._publisher.publish([draft]))[0].record
-                place = await asyncio.to_thread(self._items.note_on_place, draft)
-                notes += [f"{draft.captured.title!r}: {note}" for note in place]
-            else:
-                record = one.done.record
-            new[one.id] = record.item_id
-        ended = [one for one in (plan.item, *plan.attachments) if one.ending is Ending.NOTICE]
-        if ended:
-            await self._publisher.publish(
-                await self._env.store.read(
-                    lambda db: [notice_draft(db, one.heads, new[one.id]) for one in ended]
-                )
-            )
-        if plan.annexes is not None:
-            await self._write_annexes(plan.annexes, plan.item.id, record.item_id)
-        if plan.erased:
-            await self._erase(plan)
-        if plan.retracted:
-            request = RetractRequest(tuple(map(cid_text, plan.retracted)), moved=True)
-            async for step in self._deleting.several(request):
-                if isinstance(step, RetractSummary) and step.former_readers:
-                    names = ", ".join(one.name for one in step.former_readers)
-                    notes.append(f"former readers may still have the old copy: {names}")
-        return record, notes
-
-    async def _write_annexes(self, plan: AnnexPlan, old: Cid, new: Cid) -> None:
-        """Publish the signatures and comments beside the new page, before the old one ends."""
-        store, people = self._env.store, self._publisher.people
-        drafts, written = await store.read(
-            lambda db: (annex_drafts(db, self._env, people, old, new, plan.audience), annexes_of(db, new))
-        )
-        for held in plan.carried:
-            if not any(held.record.item_id in body_of(one).was for one in written):
-                draft = await asyncio.to_thread(new_item_draft, store, held, plan.audience, people)
-                drafts.append(replace(draft, annex=new, is_attached=True))
-        if drafts:
-            await self._publisher.publish(drafts)
-        if ids := tuple(cid_text(one.record.item_id) for one in plan.carried):
-            async for _ in self._deleting.several(RetractRequest(ids, others=True)):
-                pass
-
-    async def _erase(self, plan: AudienceChangePlan) -> None:
-        """Erase the original of an item that an admin moved to another circle, and files only it embeds.
-
-        Its versions and comments are first saved in a private note. The item is erased last, so that a retry
-        after an interruption still finds the attachments.
-        """
-        store, people, item = self._env.store, self._publisher.people, plan.item
-        if drafts := await store.read(
-            lambda db: history_drafts(db, store.files, item.id, people, self._env.now())
-        ):
-            await self._publisher.publish(drafts)
-        for cid in plan.erased:
-            state = await store.read(partial(state_of, item=item.id))
-            if set(state.heads) != {one.record.id for one in item.heads}:
-                raise DomainError(
-                    ErrorCode.CONFLICT,
-                    "it was edited during the move, and is in both teams now",
-                    "move it again",
-                )
-            await self._deleting.erasing.item(cid)
+            copies[one.id] = one.done.record if one.done else await asyncio.to_thread(copy, one)
+            new[one.id] = copies[one.id].item_id
+        drafts, deleted = await store.read(end)
+        records += await publisher.sign(drafts)
+        for act in deleted:
+            records += await erasing.records(act) if isinstance(act, Erasure) else [act]
+        await publisher.commit(records, *plan.premises)
+        if deleted:
+            await store.erase_traces()
+        return copies[plan.item.id], notes
 
     def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> Draft:
         store, people = self._env.store, self._publisher.people

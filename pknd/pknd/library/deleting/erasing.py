@@ -6,25 +6,28 @@ All records for one item are stored in one transaction (SPEC, Pages, Trash and e
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Callable, Collection
 from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.pages.erasures import next_level, plan_drops
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import ENDED_MOVED, Record
-from pknd.library.deleting.plans import Act, Erasure, erase_item
+from pkn_protocol.records.model import Record
+from pknd.library.deleting.plans import Act, Erasure
 from pknd.library.editing.placing import trash_draft
-from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
+from pknd.library.publishing.gate import Along, RecordDraft
+from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.drops import is_level_proven
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
+from pknd.storage.store.store import Store
 
 
 class Erasing:
@@ -32,13 +35,6 @@ class Erasing:
         self._store = env.store
         self._now = env.now
         self._publisher = publisher
-
-    async def item(self, item: Cid) -> Record:
-        """End an item that an admin has moved to another circle. Attached files are not erased."""
-        plan = await self._store.read(lambda db: erase_item(db, state_of(db, item)))
-        written = await self.write(replace(plan, ended=ENDED_MOVED))
-        await self._store.erase_traces()
-        return written
 
     async def take_back(self, item: Cid, versions: Collection[Cid]) -> None:
         """Delete those of the user's `versions` that are still late, for all members."""
@@ -52,35 +48,33 @@ class Erasing:
             await self.write(Erasure(state, Act.TAKEN_BACK, own))
             await self._store.erase_traces()
 
-    async def write(
-        self, plan: Erasure, along: Callable[[sqlite3.Connection], object] | None = None
-    ) -> Record:
-        """Carry out a deletion plan by signing and storing its records. Return the last record.
+    async def write(self, plan: Erasure, along: Along | None = None) -> Record:
+        """Carry out a deletion plan. Return its last record."""
+        records = await self.records(plan)
+        stored = await self._publisher.commit(records, along=along)
+        return records[-1].record if isinstance(records[-1], Made) else stored[-1][0]
 
-        `along` is a callback for further database changes, which runs in the same transaction.
-        """
-        publisher, made = self._publisher, list[Made]()
-        cleaned = next_level(plan.state, self._now()) if plan.raises_level else None
+    async def records(self, plan: Erasure) -> list[Made | RecordDraft]:
+        """Make the records of a deletion plan, for one commit."""
+        state, made, premises = plan.state, list[Made](), (same_heads(plan.state), *plan.premises)
+        cleaned = next_level(state, self._now()) if plan.raises_level else None
         if plan.version is not None:
-            draft = await asyncio.to_thread(plan.version, self._store)
-            draft = replace(draft, cleaned=cleaned, ended=plan.ended)
-            epochs = (
-                {} if plan.state.audience is None else {draft.audience: await publisher.epoch(draft.audience)}
+            # An outdated plan may lack its versions, so check it in the snapshot that reads them.
+            draft = await self._store.read(partial(self._version, state=state, version=plan.version))
+            made = await self._publisher.sign(
+                [replace(draft, cleaned=cleaned, ended=plan.ended, premises=premises)]
             )
-            made = await asyncio.to_thread(publisher.make_all, [draft], epochs)
-        drafts = await self._store.read(
-            partial(_drafts, plan=plan, new=made[0].record if made else None, cleaned=cleaned)
-        )
-        records = await publisher.sign(drafts)
+        new = made[0].record if made else None
+        drafts = await self._store.read(partial(_drafts, plan=plan, new=new, cleaned=cleaned))
+        if drafts:
+            along = partial(forget_sources, item=state.item) if plan.is_whole else None
+            by_admin = plan.act in (Act.ERASED, Act.CLEANED)
+            drafts[0] = replace(drafts[0], premises=premises, needs_admin=by_admin, along=along)
+        return [*made, *drafts]
 
-        def finish(db: sqlite3.Connection) -> None:
-            if along is not None:
-                along(db)
-            if plan.is_whole:
-                forget_sources(db, plan.state.item)
-
-        await publisher.write(made, records=records, along=finish)
-        return records[-1].cited if records else made[0].record
+    def _version(self, db: sqlite3.Connection, state: ItemState, version: Callable[[Store], Draft]) -> Draft:
+        same_heads(state)(db)
+        return version(self._store)
 
 
 def _drafts(
@@ -88,7 +82,10 @@ def _drafts(
 ) -> list[RecordDraft]:
     state, about = plan.state, plan.about if new is None else new.id
     fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
-    drafts = [RecordDraft(DROP, state.audience, state.item, named, extra) for named, extra in fields]
+    drafts = [
+        RecordDraft(DROP, state.audience, state.item, named, extra, older_keys=True, premises=())
+        for named, extra in fields
+    ]
     # A new version would take the item out of the trash.
     if plan.trashes or (state.is_trashed and new is not None):
         gone = {*(one.id for one in plan.dropped), *(() if new is None else new.replaces)}

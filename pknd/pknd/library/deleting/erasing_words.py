@@ -34,6 +34,7 @@ from pknd.library.deleting.plans import (
 )
 from pknd.library.deleting.words import Words
 from pknd.library.links.tables import targets_in
+from pknd.library.publishing.premises import same_remarks
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids
 from pknd.library.references import exact_ref
@@ -165,7 +166,8 @@ def _planned(
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
-    plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(db, dropped, view)}",))
+    note = f"erases {described(db, dropped, view)}"
+    plan = Erasure(state, Act.CLEANED, dropped, notes=(note,), premises=(same_remarks(db, state.item),))
     # Its base is gone, and no record names the words that it missed. So no line of a late edit is safe.
     if late := [one for one in versions if one.id in state.late]:
         warning = (

@@ -7,23 +7,22 @@ import sqlite3
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.editing.copies import body_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import version_numbers
 
 
@@ -39,12 +38,11 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], li
 
 
 def history_drafts(
-    db: sqlite3.Connection, files: BlockFiles, item: Cid, people: PeopleView, now: int
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, new: Record, people: PeopleView, now: int
 ) -> list[Draft]:
-    """Draft private notes that save the versions and comments of an item that is about to be deleted."""
+    """Draft private notes that save the versions and comments of an item that `new` replaces."""
     old, comments = past_of(db, item, now)
-    new = next((current_version(db, one) for one in later_items(db, item)), None)
-    if new is None or not (old or comments):
+    if not (old or comments):
         return []
     sections = [
         comment_section(one.record, one.record.body.text, people.name(one.record.author)[0])
@@ -62,7 +60,7 @@ def history_drafts(
                     f"Version {numbers[one.record.id]}", one.record, text, people.name(one.record.author)[0]
                 )
             )
-    start = f"From the time before [it](pkn:{cid_text(new.record.item_id)}) got other readers.\n"
+    start = f"From the time before [it](pkn:{cid_text(new.item_id)}) got other readers.\n"
     texts = [start]
     for section in sections:
         if texts[-1] != start and len(texts[-1]) + len(section) > ANALYSED_TEXT_BYTES:

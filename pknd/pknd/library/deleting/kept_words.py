@@ -5,25 +5,26 @@ The rules are in docs/spec/pages.md, under "Kept words".
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Retraction
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import kept_signatures
 from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.deleting.kept_drafts import kept_drafts
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
-from pknd.library.deleting.narrowing import narrow
 from pknd.library.deleting.retract import Retracting
 from pknd.library.publishing.attachments import Attachment
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.gate import retraction_draft
+from pknd.library.publishing.premises import Overtaken, Premise, same_result
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
@@ -32,7 +33,6 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.kept import (
-    Saved,
     forget_saved,
     hand_over_content,
     has_losses,
@@ -53,10 +53,6 @@ _PATIENCE_SECONDS = 10.0
 _RETRY_SECONDS = 60.0
 
 
-class _ErasedMore(Exception):
-    """Error for a further erasure that arrived while the user's text was being saved. Saving is retried."""
-
-
 @value_class
 class _Plan:
     """Plan for saving the user's part of one erased item as private items.
@@ -64,7 +60,7 @@ class _Plan:
     `drafts` are still to be published. `written` has the drafts published before, each with its item's id.
     """
 
-    saved: Sequence[Saved]
+    premise: Premise
     eraser: AuthorId
     drafts: Sequence[Draft]
     written: Sequence[tuple[Draft, Cid]]
@@ -115,7 +111,7 @@ class KeptWords:
     async def _try_to_keep(self, item: Cid) -> bool:
         try:
             await self._keep(item)
-        except _ErasedMore:
+        except Overtaken:
             return False
         except Exception as error:
             # The records stay saved, and the other items go on.
@@ -128,14 +124,9 @@ class KeptWords:
         if plan is None:
             self._is_waiting = True
             return
-        made: list[Made] = []
-        if plan.drafts:
-            epochs = {PRIVATE: await self._publisher.epoch(PRIVATE)}
-            made = await asyncio.to_thread(self._publisher.make_all, plan.drafts, epochs)
+        made = await self._publisher.sign(plan.drafts)
 
         def finish(db: sqlite3.Connection) -> None:
-            if saved_records(db, item) != plan.saved or not all(get(db, one) for one in plan.borrowed):
-                raise _ErasedMore
             for one in made:
                 if one.draft.same_as is not None:
                     hand_over_content(db, one.draft.same_as, one.record)
@@ -145,10 +136,10 @@ class KeptWords:
             note_drafted(db, plan.late)
             forget_saved(db, item, plan.borrowed)
 
-        await (self._publisher.write(made, along=finish) if made else self._env.store.write(finish))
+        await self._publisher.commit(made, plan.premise, along=finish)
         for file in plan.stranded:
-            await narrow(self._env.store, self._publisher, file, PRIVATE)
-            await self._retracting.alone(file.held)
+            if (outcome := await self._retracting.follow(file)).outcome == "kept":
+                raise DomainError(ErrorCode.CONFLICT, f"an attachment {outcome.note}")
 
     def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan | None:
         keys, saved = self._env.keys, saved_records(db, item)
@@ -157,7 +148,7 @@ class KeptWords:
             return None
         missed = edits.plan_drafts()
         if not saved:
-            return _Plan(saved, keys.author, [], [], {}, missed, edits.state.late)
+            return _Plan(_no_further_erasure(db, item, ()), keys.author, [], [], {}, missed, edits.state.late)
         words = ErasedWords(
             db, self._env.store.files, saved, keys.author, keys.device, edits.find_safe(missed)
         )
@@ -165,12 +156,13 @@ class KeptWords:
         drafts += kept_signatures(db, self._env, self._publisher.people, saved)
         causes = (one.record for one in reversed(saved) if one.record.kind in (DROP, "retraction"))
         found = [(one, first_copy(db, one.handle or b"", one.captured.title)) for one in drafts]
+        borrowed = words.borrowed()
         return _Plan(
-            saved,
+            _no_further_erasure(db, item, borrowed),
             words.cause_of(words.lost[-1]).author if words.lost else next(causes, saved[0].record).author,
             [draft for draft, copy in found if copy is None],
             [(draft, copy) for draft, copy in found if copy is not None],
-            words.borrowed(),
+            borrowed,
             missed,
             edits.state.late,
             edits.has_moved,
@@ -187,14 +179,14 @@ class KeptWords:
             lambda db: (seen_fields(db, surplus, me), copy_of(db, surplus))
         )
         if about is not None:
-            await self._publisher.write_record(
-                "retraction",
-                Retraction(),
-                audience=PRIVATE,
-                item=surplus,
-                extra=seen,
-                along=lambda db: note_copy(db, first, *about),
+            draft = retraction_draft(
+                PRIVATE, surplus, extra=seen, along=lambda db: note_copy(db, first, *about)
             )
+            await self._publisher.commit([draft])
+
+
+def _no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Premise:
+    return same_result(db, lambda db: (saved_records(db, item), [bool(get(db, one)) for one in borrowed]))
 
 
 def _has_remaining_texts(db: sqlite3.Connection) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -14,7 +14,9 @@ from pknd.library.editing.placing import trash_draft
 from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.view import PeopleView
@@ -24,26 +26,43 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
 
 
-async def narrow(store: Store, publisher: Publisher, attachment: Attachment, audience: str) -> None:
-    """Publish a copy of an attachment for `audience`, and make the notes that embed it use the copy.
+class Narrowing:
+    """Copies of attachments for fewer readers, and the versions of the notes that embed them instead."""
 
-    Raises DomainError if some content is not on this machine, or the disk is full.
-    """
-    old, people = attachment.held.record.item_id, publisher.people
-    draft = await asyncio.to_thread(new_item_draft, store, attachment.held, audience, people)
-    [made] = await publisher.publish([replace(draft, links=attachment.item.links, is_attached=True)])
-    for note in attachment.notes:
-        state = await store.read(partial(state_of, item=note.record.item_id))
-        drafts = await asyncio.to_thread(_relinked, store, state, old, made.record.id, people)
-        if await publisher.publish(drafts) and state.is_trashed:
-            # The new version has taken it out of the trash.
-            heads = (await store.read(partial(state_of, item=state.item))).heads
-            trashing = await store.read(partial(trash_draft, state=state, heads=tuple(heads)))
-            await publisher.write([], records=await publisher.sign([trashing]))
+    def __init__(self, store: Store, publisher: Publisher) -> None:
+        self._store, self._publisher = store, publisher
+        self._copies: list[Made] = []
+        self._notes: dict[Cid, Sequence[Made | RecordDraft]] = {}
+        self.new: dict[Cid, Cid] = {}
+
+    @property
+    def records(self) -> list[Made | RecordDraft]:
+        return [*self._copies, *(record for records in self._notes.values() for record in records)]
+
+    def add(self, attachment: Attachment, audience: str) -> None:
+        """Sign one more copy. Blocking. Raises DomainError if a content is missing, or the disk is full."""
+        draft = new_item_draft(self._store, attachment.held, audience, self._publisher.people)
+        copy = self._publisher.make_file(replace(draft, links=attachment.item.links, is_attached=True))
+        new = self.new | {attachment.held.record.item_id: copy.record.id}
+        self._notes |= {
+            note.record.item_id: self._note(note.record.item_id, new) for note in attachment.notes
+        }
+        self._copies.append(copy)
+        self.new = new
+
+    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[Made | RecordDraft]:
+        state = self._store.read_now(partial(state_of, item=item))
+        made = self._publisher.make_all(_relinked(self._store, state, new, self._publisher.people))
+        if not (made and state.is_trashed):
+            return made
+        # A new version would take it out of the trash.
+        gone = {cid for one in made for cid in one.record.replaces}
+        heads = (*(one.record.id for one in made), *(cid for cid in state.heads if cid not in gone))
+        return [*made, self._store.read_now(partial(trash_draft, state=state, heads=heads))]
 
 
-def _relinked(store: Store, note: ItemState, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:
-    """Draft the versions of a note that link to the attachment `new` instead of `old`."""
+def _relinked(store: Store, note: ItemState, new: Mapping[Cid, Cid], people: PeopleView) -> list[Draft]:
+    """Draft the versions of a note that link to the `new` copies of its attachments."""
     cid = note.item
     found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
     drafts = []
@@ -51,16 +70,17 @@ def _relinked(store: Store, note: ItemState, old: Cid, new: Cid, people: PeopleV
         record, item = held.record, held.record.body
         if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
-        captured = with_ids(stored(store, held, people), {old: new})
+        captured = with_ids(stored(store, held, people), new)
         targets = store.read_now(
             partial(next_targets, hrefs=hrefs_of(captured), path=None, before=[record.id])
         )
         drafts.append(
             replace(
-                draft_next(record, captured, replaced_by(found, [record.id]), has_new_text=False),
-                links=tuple(new if one == old else one for one in item.links),
+                draft_next(note, record, captured, replaced_by(found, [record.id]), has_new_text=False),
+                links=tuple(new.get(one, one) for one in item.links),
                 source=next((one.file for one in sources if one.record == record.id), None),
-                targets={href: new if one == old else one for href, one in targets.items()},
+                targets={href: new.get(Cid(one), one) for href, one in targets.items()},
+                premises=(same_heads(note),),
             )
         )
     return drafts

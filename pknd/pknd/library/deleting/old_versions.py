@@ -24,6 +24,7 @@ from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
 from pknd.library.deleting.losses import unsigned
 from pknd.library.deleting.plans import Act, Erasure, rewritten
 from pknd.library.deleting.service import Deleting
+from pknd.library.publishing.premises import replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, find_item, find_record, is_old_id
 from pknd.social.trust.own_circles import PRIVATE
@@ -56,6 +57,9 @@ class OldVersions:
 
         Raises DomainError if the user wrote no version, or if concurrent versions need merging first.
         """
+        return await replanning(partial(self._drop, ref))
+
+    async def _drop(self, ref: str) -> Dropped:
         store = self._env.store
         if split_version(ref)[1] is not None:
             raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")

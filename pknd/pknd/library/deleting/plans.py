@@ -32,6 +32,7 @@ from pknd.library.deleting.losses import (
 )
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
+from pknd.library.publishing.premises import Premise, same_remarks
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.file_versions import source_hash_of
@@ -101,6 +102,8 @@ class Erasure:
     ended: str | None = None
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    premises: tuple[Premise, ...] = ()
+    """What must not change until it is stored, beside the heads of `state`."""
 
     @property
     def is_whole(self) -> bool:
@@ -206,6 +209,7 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
         lambda _: draft,
         trashes=True,
         ended=ENDED_ERASED,
+        premises=(same_remarks(db, state.item),),
         notes=notes,
     )
 
@@ -256,7 +260,7 @@ def rewritten(
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
         captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
         captured, has_new_text = replace(captured, kind=plan.kind), plan.request.text is not None
-        made = draft_next(plan.held.record, captured, plan.replaces, has_new_text=has_new_text)
+        made = draft_next(state, plan.held.record, captured, plan.replaces, has_new_text=has_new_text)
         return replace(made, is_attached=state.is_attached, is_by_others=True)
 
     return draft
@@ -349,4 +353,4 @@ def _note_on_quotes(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
 def _erase_remark(db: sqlite3.Connection, remark: Record, state: ItemState, view: PeopleView) -> Erasure:
     same = tuple(one for one in remarks_in(db, state) if name_of(one) == name_of(remark))
     note = f"erases the {remark.kind} by {writers([remark], view)}, for all members"
-    return Erasure(state, Act.ERASED, same, notes=(note,))
+    return Erasure(state, Act.ERASED, same, notes=(note,), premises=(same_remarks(db, state.item),))

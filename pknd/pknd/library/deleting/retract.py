@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -25,7 +25,7 @@ from pkn_protocol.pages.rules import MOVED
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
-from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item, Retraction
+from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -34,11 +34,13 @@ from pknd.library.contents.fingerprints import fingerprint
 from pknd.library.deleting.annexes import annex_drafts
 from pknd.library.deleting.kept_history import history_drafts
 from pknd.library.deleting.losses import all_remarks, losses_of, protected_versions
-from pknd.library.deleting.narrowing import narrow
+from pknd.library.deleting.narrowing import Narrowing
 from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.gate import Along, RecordDraft, retraction_draft
+from pknd.library.publishing.premises import Premise, same_heads
+from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
@@ -52,7 +54,7 @@ from pknd.storage.store.records.audience_changes import is_private_now, later_it
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.records.seen import seen_fields
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
@@ -69,7 +71,7 @@ _AT_ONCE = 32
 
 
 @value_class
-class _Planned:
+class Retractable:
     """Something that the user is about to delete, such as an item or a comment."""
 
     item: Cid
@@ -77,6 +79,7 @@ class _Planned:
     audience: str | None  # None if it is public.
     versions: int
     losses: Losses
+    premises: tuple[Premise, ...] = ()
 
 
 class Retracting:
@@ -90,14 +93,13 @@ class Retracting:
         await self._retract(await self._env.store.read(lambda db: _planned(db, held)))
 
     async def several(
-        self, named: Sequence[Held], request: RetractRequest, *, is_typed: bool
+        self, planned: list[Retractable], request: RetractRequest, *, is_typed: bool
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Retract the user's items and remarks in `named`, newest first. Yield progress, then a summary.
+        """Retract the user's items and remarks. Yield progress, then a summary.
 
         Retracting all items of the last import also undoes that import's audience changes. `is_typed` turns
         this off, for a user who asked to delete just one item.
         """
-        planned = await self._env.store.read(partial(self._plan, named=named, request=request))
         undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
         earlier = (
             [] if request.moved else await self._earlier([one for one in planned if one.item not in undone])
@@ -126,7 +128,7 @@ class Retracting:
         followed = []
         # They come first: once a note is gone, a second call would not find them.
         for attachment in attachments:
-            followed.append(await self._follow(attachment))
+            followed.append(await self.follow(attachment))
             yield Progress(0, len(planned), attachment.item.title)
         retract = partial(self._retract, replaced=request.moved)
         # Older copies also go first, but the reply lists the named items first.
@@ -138,7 +140,7 @@ class Retracting:
             await self._env.store.erase_traces()
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
-    async def _earlier(self, planned: Sequence[_Planned]) -> list[_Planned]:
+    async def _earlier(self, planned: Sequence[Retractable]) -> list[Retractable]:
         """Find the "This has moved" originals of the `planned` items, so that they are deleted too."""
         # An item leaves such a copy behind when it gets other readers.
         view, named = self._people.view, {one.item for one in planned}
@@ -159,8 +161,10 @@ class Retracting:
 
         def kept(db: sqlite3.Connection) -> list[Draft]:
             later = later_items(db, item)
-            annexes = annex_drafts(db, self._env, view, item, later[0], PRIVATE) if later else []
-            return history_drafts(db, store.files, item, view, now) + annexes
+            if (new := current_version(db, later[0]) if later else None) is None:
+                return []
+            annexes = annex_drafts(db, self._env, view, item, later[0], PRIVATE)
+            return history_drafts(db, store.files, item, new.record, view, now) + annexes
 
         if drafts := await store.read(kept):
             await self._publisher.publish(drafts)
@@ -172,32 +176,52 @@ class Retracting:
         for notice in notices:
             if notice.record.item_id in was[:1]:
                 draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)
-                [made] = await self._publisher.publish([draft])
-                await store.write(partial(return_files, item=item, version=made.record))
+                [made] = await self._publisher.sign([draft])
+                await self._publisher.commit(
+                    [made], along=partial(return_files, item=item, version=made.record)
+                )
 
-    async def _former_readers(self, planned: Sequence[_Planned]) -> tuple[FormerReader, ...]:
+    async def _former_readers(self, planned: Sequence[Retractable]) -> tuple[FormerReader, ...]:
         items, view = [(one.item, one.audience) for one in planned], self._people.view
         found = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
             FormerReader(did_key(one), *view.name(one), found[one]) for one in sorted(found, key=view.name)
         )
 
-    async def _attachments(self, planned: Sequence[_Planned]) -> list[Attachment]:
+    async def _attachments(self, planned: Sequence[Retractable]) -> list[Attachment]:
         items, view = [one.item for one in planned], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
-    async def _follow(self, one: Attachment) -> AttachmentOutcome:
+    async def follow(self, one: Attachment) -> AttachmentOutcome:
         """Take an attachment away from the people who can no longer read any note that embeds it."""
         outcome = self._outcome(one)
         if one.now == one.audience:
             return outcome
-        if one.now is not None:
-            try:
-                await narrow(self._env.store, self._publisher, one, one.now)
-            except DomainError as error:
-                return replace(outcome, outcome="kept", note=f"keeps its readers: {error.message}")
-        await self.alone(one.held)
+        records, _, problems = await self.withdrawal([one])
+        if problems:
+            return replace(outcome, outcome="kept", note=problems[0][1])
+        await self._publisher.commit(records)
         return outcome
+
+    async def withdrawal(
+        self, attachments: Sequence[Attachment]
+    ) -> tuple[list[Made | RecordDraft], dict[Cid, Cid], list[tuple[str, str]]]:
+        """Make the records that delete attachments, or replace them by copies for fewer readers.
+
+        Also return the ids of the copies, and the title of each attachment that has to stay, with the reason.
+        """
+        store, narrowing = self._env.store, Narrowing(self._env.store, self._publisher)
+        retractions, problems = [], []
+        for one in (one for one in attachments if one.now != one.audience):
+            try:
+                if one.now is not None:
+                    await asyncio.to_thread(narrowing.add, one, one.now)
+                retractions.append(
+                    await store.read(partial(self.draft, item=one.held.record.item_id, audience=one.audience))
+                )
+            except DomainError as error:
+                problems.append((one.item.title, f"keeps its readers: {error.message}"))
+        return [*narrowing.records, *retractions], narrowing.new, problems
 
     def _outcome(self, one: Attachment) -> AttachmentOutcome:
         told = partial(AttachmentOutcome, cid_text(one.held.record.item_id), one.item.title)
@@ -209,12 +233,12 @@ class Retracting:
         reason = "it may have been published by itself" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
-    async def remembering(self, item: Cid) -> Callable[[sqlite3.Connection], None]:
+    def remembering(self, db: sqlite3.Connection, item: Cid) -> Along:
         """Prepare to delete an item so that a later import does not publish its text again.
 
         Return a function that stores hashes of the text. Call it in the transaction that deletes the item.
         """
-        texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=item))
+        texts = _fingerprints(db, self._env.store.files, item)
 
         def remember(db: sqlite3.Connection) -> None:
             for file, text in texts:
@@ -222,29 +246,33 @@ class Retracting:
 
         return remember
 
-    async def _retract(self, one: _Planned, *, replaced: bool = False) -> RetractedItem:
-        remember = await self.remembering(one.item)
-        seen = await self._env.store.read(lambda db: seen_fields(db, one.item, self._env.keys.author))
-        if replaced and name_in(one.audience or "") is not None:
-            seen |= await self._env.store.read(partial(_move_fields, item=one.item))
-        is_kept = replaced and await self._env.store.read(lambda db: is_private_now(db, one.item))
-        record, outcome = await self._publisher.write_record(
-            "retraction",
-            Retraction(),
-            audience=one.audience,
-            item=one.item,
-            along=remember,
-            extra={**seen, MOVED: True} if is_kept else seen,
-        )
+    def draft(
+        self, db: sqlite3.Connection, item: Cid, audience: str | None, *, moved: bool = False, to: str = ""
+    ) -> RecordDraft:
+        """Draft a retraction. `to` is the audience of a `moved` item's copy, if that is not stored yet."""
+        extra = seen_fields(db, item, self._env.keys.author)
+        if moved and name_in(audience or "") is not None:
+            extra |= _move_fields(db, item)
+        if moved and (to == PRIVATE or is_private_now(db, item)):
+            extra[MOVED] = True
+        premise = same_heads(state_of(db, item))
+        return retraction_draft(audience, item, premise, extra=extra, along=self.remembering(db, item))
+
+    async def _retract(self, one: Retractable, *, replaced: bool = False) -> RetractedItem:
+        draft = await self._env.store.read(lambda db: self.draft(db, one.item, one.audience, moved=replaced))
+        [(record, outcome)] = await self._publisher.commit([draft], *one.premises)
         return replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
 
-    def _told(self, one: _Planned) -> RetractedItem:
+    def _told(self, one: Retractable) -> RetractedItem:
         readers, losses = audience_label(self._people.view, one.audience or PUBLIC), one.losses
         has_remarks = losses.versions and losses != Losses(losses.versions)
         notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
         return RetractedItem(cid_text(one.item), one.title, readers, one.versions, notes=notes, losses=losses)
 
-    def _plan(self, db: sqlite3.Connection, named: Sequence[Held], request: RetractRequest) -> list[_Planned]:
+    def plan(
+        self, db: sqlite3.Connection, named: Sequence[Held], request: RetractRequest
+    ) -> list[Retractable]:
+        """Plan to retract the user's items and remarks in `named`, newest first."""
         me, held = self._env.keys.author, dict[Cid, Held]()
         for one in named:
             if one.record.kind in ABOUT_KINDS:
@@ -349,11 +377,11 @@ def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
     return next((one for one in own if one.head), own[0] if own else None)
 
 
-def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
+def _planned(db: sqlite3.Connection, held: Held) -> Retractable:
     if held.record.kind in ABOUT_KINDS:
         name = name_of(held.record)
         title = held.record.body.text if isinstance(held.record.body, Comment) else held.record.kind
-        return _Planned(
+        return Retractable(
             name,
             title,
             held.record.audience,
@@ -367,7 +395,9 @@ def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
     is_whole = authors.get(item) == held.record.author
     records = (*(one.record for one in found), *all_remarks(db, item))
     losses = losses_of(db, [one for one in records if is_whole or one.author == held.record.author])
-    return _Planned(item, title, held.record.audience, losses.versions, losses)
+    return Retractable(
+        item, title, held.record.audience, losses.versions, losses, (same_heads(state_of(db, item)),)
+    )
 
 
 def _own_version(db: sqlite3.Connection, held: Held, view: PeopleView) -> Held:

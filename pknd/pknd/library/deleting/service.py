@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -44,9 +44,10 @@ from pknd.library.deleting.plans import (
     order_of,
     plan_deletion,
 )
-from pknd.library.deleting.retract import Retracting, check_whole, items_from_files
+from pknd.library.deleting.retract import Retractable, Retracting, check_whole, items_from_files
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
+from pknd.library.publishing.premises import Overtaken, replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
@@ -74,6 +75,7 @@ class _Deletion:
     ref: str
     title: str
     plan: Erasure
+    plan_again: Callable[[sqlite3.Connection], Erasure | None]
     hits: tuple[WordHit, ...] = ()
 
 
@@ -84,7 +86,7 @@ class Deleting:
         self._store = env.store
         self._publisher = publisher
         self.erasing = erasing
-        self._retracting = retracting
+        self.retracting = retracting
 
     async def one(self, ref: str, how: RetractOptions) -> Retracted:
         """Delete one item, version or remark."""
@@ -116,13 +118,20 @@ class Deleting:
         An interruption does not bring back what is already deleted.
         """
         store, view = self._store, self._publisher.people
-        deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
+        deletions, retracted, problems = list[_Deletion](), list[Retractable](), list[str]()
         search = None if request.words is None else WordSearch(store, view, request)
         if search is not None:
             async for progress in search.run():
                 yield progress
             deletions = [
-                _Deletion(cid_text(plan.state.item), title, plan, hits) for title, plan, hits in search.plans
+                _Deletion(
+                    cid_text(plan.state.item),
+                    title,
+                    plan,
+                    partial(search.plan_again, item=plan.state.item),
+                    hits,
+                )
+                for title, plan, hits in search.plans
             ]
         else:
             paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
@@ -134,7 +143,7 @@ class Deleting:
         orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=erases))
         if not request.moved:
             ended = [one.plan.state.item for one in deletions if one.plan.is_whole]
-            ended += [one.record.item_id for one in retracted if one.record.is_item]
+            ended += [one.item for one in retracted]
             orphans += await store.read(partial(self._annexes, pages=ended, erases_others=erases))
         plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
         warnings, too_many = await store.read(
@@ -144,7 +153,7 @@ class Deleting:
             raise DomainError(ErrorCode.UNCONFIRMED, _TOO_MANY, "have them update, or answer on a terminal")
         summary = RetractSummary((), len(view.trusted), request.dry_run)
         if retracted:
-            async for step in self._retracting.several(retracted, request, is_typed=is_typed):
+            async for step in self.retracting.several(retracted, request, is_typed=is_typed):
                 if isinstance(step, Progress):
                     yield step
                 else:
@@ -160,7 +169,7 @@ class Deleting:
         for number, one in enumerate(reversed(deletions)):
             if not request.dry_run:
                 yield Progress(number, len(deletions), one.title)
-            done.append(await self._carry_out(one, dry_run=request.dry_run))
+            done += await self._carry_out(one, request)
         if (any(one.dropped for one in plans) or (search and done)) and not request.dry_run:
             await store.erase_traces()
             if search is not None:
@@ -180,21 +189,39 @@ class Deleting:
             needs_anyway=too_many,
         )
 
-    async def after_drop(self, dropped: Sequence[Record]) -> list[str]:
+    async def after_drop(self, dropped: Sequence[Record], *, erases_others: bool = False) -> list[str]:
         """Delete the user's attachments that were embedded only in the deleted versions `dropped`.
 
         Return a message for each attachment that is now unused, whether it was deleted or not.
         """
-        orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=False))
+        orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=erases_others))
         await self._delete_orphans(orphans)
         return [f"the attachment {one.title!r} {one.note}" for one, _ in orphans]
 
-    async def _carry_out(self, one: _Deletion, *, dry_run: bool) -> RetractedItem:
+    async def _carry_out(self, one: _Deletion, request: RetractRequest) -> list[RetractedItem]:
+        """Store a deletion, and plan it again if it is overtaken."""
+        plans = [one.plan]
+
+        async def write() -> list[RetractedItem]:
+            plan = plans.pop() if plans else await self._store.read(one.plan_again)
+            if plan is None and request.words is not None:
+                return []  # The second search reports the words that stay.
+            if plan is None or plan.act is not one.plan.act:
+                raise Overtaken(f"{one.title!r} has just changed")
+            if plan is not one.plan:
+                await self.after_drop(plan.lost, erases_others=order_of(request) is Order.ERASE)
+            return [await self._write(replace(one, plan=plan), dry_run=request.dry_run)]
+
+        return await replanning(write)
+
+    async def _write(self, one: _Deletion, *, dry_run: bool) -> RetractedItem:
         plan, written = one.plan, None
         losses = await self._store.read(lambda db: losses_of(db, plan.dropped))
         if not dry_run:
-            remember = await self._retracting.remembering(plan.state.item) if plan.is_whole else None
-            written = await self.erasing.write(plan, remember)
+            remembering = partial(self.retracting.remembering, item=plan.state.item)
+            written = await self.erasing.write(
+                plan, await self._store.read(remembering) if plan.is_whole else None
+            )
         return RetractedItem(
             one.ref,
             one.title,
@@ -210,7 +237,7 @@ class Deleting:
 
     def _plan(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
-    ) -> tuple[list[_Deletion], list[Held], list[str]]:
+    ) -> tuple[list[_Deletion], list[Retractable], list[str]]:
         """Sort the targets of a delete request into those to trash or erase, and those to retract.
 
         The third list has warnings about items whose history stays in the place that they moved from.
@@ -219,15 +246,21 @@ class Deleting:
         deletions: dict[str, _Deletion] = {}
         retracted: list[Held] = []
 
+        def plan_whole(db: sqlite3.Connection, held: Held) -> Erasure | None:
+            order = order_of(request, is_remark=not held.record.is_item)
+            return plan_deletion(db, held, state_of(db, held.record.item_id), view, order)
+
+        def plan_version(db: sqlite3.Connection, held: Held) -> Erasure:
+            return erase_version(db, held.record, state_of(db, held.record.item_id), view)
+
         def add(held: Held) -> None:
             record, state = held.record, state_of(db, held.record.item_id)
-            order = order_of(request, is_remark=not record.is_item)
-            if (plan := plan_deletion(db, held, state, view, order)) is None:
+            if (plan := plan_whole(db, held)) is None:
                 retracted.append(held)
                 return
             ref = cid_text(state.item if record.is_item else name_of(record))
             title = record.body.text if isinstance(record.body, Comment) else state.wording.title
-            deletions[ref] = _Deletion(ref, title, plan)
+            deletions[ref] = _Deletion(ref, title, plan, partial(plan_whole, held=held))
 
         for ref in request.items:
             check_certain(db, ref)
@@ -239,8 +272,8 @@ class Deleting:
                 state.circle and split_version(ref)[1] is not None
             )
             if order_of(request) is Order.ERASE and held.record.is_item and is_one:
-                plan, name = erase_version(db, held.record, state, view), exact_ref(held.record)
-                deletions[name] = _Deletion(name, body_of(held.record).title, plan)
+                plan, name = partial(plan_version, held=held), exact_ref(held.record)
+                deletions[name] = _Deletion(name, body_of(held.record).title, plan(db), plan)
             else:
                 check_whole(ref)
                 add(held)
@@ -260,7 +293,7 @@ class Deleting:
                     add(notice)
                 elif not is_alone:
                     staying.append(_EARLIER_STAYS.format(cid_text(state.item)))
-        return list(deletions.values()), retracted, staying
+        return list(deletions.values()), self.retracting.plan(db, retracted, request), staying
 
     def _orphans(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
@@ -286,7 +319,8 @@ class Deleting:
                 "kept", "stays, although no version shows it; its author or an admin can erase it"
             ), None
 
-        return [decide(state) for state in orphaned_attachments(db, [one for one in dropped if one.is_item])]
+        orphans = orphaned_attachments(db, [one for one in dropped if one.is_item])
+        return [decide(state) for state in orphans if not state.ended]
 
     def _annexes(
         self, db: sqlite3.Connection, pages: Sequence[Cid], *, erases_others: bool
@@ -309,11 +343,12 @@ class Deleting:
     async def _delete_orphans(
         self, orphans: Sequence[tuple[AttachmentOutcome, Erasure | Held | None]]
     ) -> None:
-        for _, act in orphans:
+        # An annex may be an orphan too.
+        for act in {outcome.id: act for outcome, act in orphans}.values():
             if isinstance(act, Erasure):
                 await self.erasing.write(act)
             elif act is not None:
-                await self._retracting.alone(act)
+                await self.retracting.alone(act)
 
 
 def _new_item(db: sqlite3.Connection, done: RetractedItem) -> str | None:

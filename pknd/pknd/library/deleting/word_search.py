@@ -85,6 +85,12 @@ class WordSearch:
         for circle in self._searched:
             self._problems += await store.read(partial(note_on_folders, circle=circle, words=self._words))
 
+    def plan_again(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
+        """Search an item that has changed. Return None if it has no hits left that the user agreed to."""
+        self.plans = []
+        self._search_items(db, [item])
+        return self.plans[0][1] if self.plans else None
+
     def clean_drafts(self, db: sqlite3.Connection) -> None:
         for name in self.drafts:
             clean_private_draft(db, name, partial(self._words.cleaned, media_type=MARKDOWN))

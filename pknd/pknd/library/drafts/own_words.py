@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -18,7 +17,7 @@ from pknd.library.deleting.typed import typed_text
 from pknd.library.live.page import Page, remaining_text
 from pknd.library.live.point import note_of
 from pknd.library.live.stored import load_drafts
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import erasure_needed
@@ -45,12 +44,10 @@ async def keep_words(
     delete: Callable[[sqlite3.Connection], None],
 ) -> Cid | None:
     """Write the note, and `delete` the draft in the same transaction. Return the note, if there is one."""
-    made: list[Made] = []
     note, copy, order = await env.store.read(lambda db: _plan(db, env, item, passages))
     eraser = env.keys.author if order is None else order.author
     has_moved = order is not None and order.extra.get("ended") == ENDED_MOVED
-    if note is not None and copy is None:
-        made = await asyncio.to_thread(publisher.make_all, [note], {PRIVATE: await publisher.epoch(PRIVATE)})
+    made = await publisher.sign([note] if note is not None and copy is None else [])
 
     def finish(db: sqlite3.Connection) -> None:
         for one in made:
@@ -58,7 +55,7 @@ async def keep_words(
         delete(db)
         erasure_needed(db)
 
-    await (publisher.write(made, along=finish) if made else env.store.write(finish))
+    await publisher.commit(made, along=finish)
     log.event("draft.erased", item=cid_text(item))
     return made[0].record.id if made else copy
 

@@ -24,6 +24,7 @@ from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
 from pknd.library.live.point import note_of, point_of, with_note
 from pknd.library.live.service import Live
 from pknd.library.live.stored import load_drafts
+from pknd.library.publishing.premises import replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored
@@ -185,7 +186,7 @@ class Drafts:
     async def remove(self, outcome: Outcome) -> None:
         draft = outcome.draft
         if draft.late and draft.base is not None:
-            await self._items.erasing.take_back(draft.base.item, draft.late)
+            await replanning(partial(self._items.erasing.take_back, draft.base.item, draft.late))
         await self._env.store.write(partial(self._delete, outcome=outcome))
         if draft.base is not None:
             await self.recount(draft.base.item)

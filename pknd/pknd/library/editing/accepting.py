@@ -24,6 +24,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
+from pknd.library.publishing.gate import RecordDraft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import exact_ref, find_record
 from pknd.library.versions.editors import accepting_device, governs
@@ -34,7 +35,7 @@ from pknd.library.versions.texts import check_marks, compared
 from pknd.network.sync.service import Sync
 from pknd.social.circles.read_only import check_writer
 from pknd.social.people.future_records import future_items
-from pknd.social.trust.own_circles import PUBLIC, TRUSTED
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.audience_changes import present_id
@@ -215,11 +216,9 @@ class Accepting:
         state = await self._env.store.read(partial(state_of, item=one.record.item_id))
         if version and state.circle is not None and state.circle not in self._publisher.people.circles:
             return  # The text is published, and the user has left the suggestion's circle.
-        await self._publisher.write_record(
-            "comment",
-            Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark),
-            audience=state.audience or PUBLIC,
-            item=state.item,
+        body = Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark)
+        await self._publisher.commit(
+            [RecordDraft("comment", state.audience, state.item, body=body, premises=())]
         )
 
 

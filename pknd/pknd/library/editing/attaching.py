@@ -87,14 +87,11 @@ class Attaching:
         )
         if isinstance(ready, Unchanged):
             raise TypeError("a copy always begins its own history")
-        draft, made = ready[0].draft, ready[1]
-        if made is None:
-            epochs = {draft.audience: await publisher.epoch(draft.audience)}
-            [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
+        _, made = ready
         captured = made.draft.captured
         warnings = tuple(f'"{captured.name}": {said}' for said in captured.warnings if audience != PRIVATE)
         return Upload(
-            cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]), warnings
+            cid_text(made.record.id), _size(made.record), partial(publisher.commit, [made]), warnings
         )
 
     def _audience(self, db: sqlite3.Connection, item: str) -> str:

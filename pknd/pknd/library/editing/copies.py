@@ -26,6 +26,7 @@ from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.editing.edit import edited
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
+from pknd.library.publishing.premises import same_heads
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.references import version_before
@@ -114,7 +115,8 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
     kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
     captured = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
     replaces = replaced_by(versions(db, record.item_id), [one.record.id for one in heads])
-    return replace(draft_next(record, captured, replaces), links=(), derived_from=None, is_notice=True)
+    draft = draft_next(state := state_of(db, record.item_id), record, captured, replaces)
+    return replace(draft, links=(), derived_from=None, is_notice=True, premises=(same_heads(state),))
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
@@ -123,11 +125,15 @@ def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
     `notice` is the item's current version, which only says "This has moved".
     """
     item = notice.record.item_id
-    before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
+    state, before, found = store.read_now(
+        lambda db: (state_of(db, item), version_before(db, notice), versions(db, item))
+    )
     captured, body = stored(store, before, people), body_of(before)
     table = unpack_targets(body.targets)
     return replace(
-        draft_next(before.record, captured, replaced_by(found, [notice.record.id]), has_new_text=False),
+        draft_next(
+            state, before.record, captured, replaced_by(found, [notice.record.id]), has_new_text=False
+        ),
         # Use the old link targets, because the current targets are about to be deleted.
         targets={href: table[key] for href in hrefs_of(captured) if (key := link_key(href)) in table},
     )

@@ -34,11 +34,12 @@ from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import Attaching
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.targets import hrefs_of, names_of
+from pknd.library.publishing.premises import same_heads
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.publishing.uploads import name_on_disk
-from pknd.library.references import find_item
+from pknd.library.references import find_item, find_with_state
 from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import file_now
@@ -49,7 +50,6 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get
-from pknd.storage.store.records.states import state_of
 
 CONVERTIBLE = (*WRITTEN, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -151,7 +151,7 @@ class DocumentPages:
 
         `linked` maps each link in the file to the id of the item that the link points to.
         """
-        held = await self._env.store.read(lambda db: find_item(db, ref))
+        held, state = await self._env.store.read(lambda db: find_with_state(db, ref))
         record, item = held.record, body_of(held.record)
         name = name_on_disk(item.name or "")
         if not name.lower().endswith(CONVERTIBLE) or item.payload is None or item.payload.size > MOST_BYTES:
@@ -168,12 +168,10 @@ class DocumentPages:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         title = page.captured.title if item.title == item.name else item.title
         captured = replace(page.captured, kind=ItemKind.PAGE, title=title, tags=item.tags)
-        place = await self._env.store.read(lambda db: state_of(db, record.item_id).path)
+        draft = Draft(captured, record.audience or PUBLIC, path=state.path, premises=(same_heads(state),))
         known = {href: parse_cid(one) for href, one in linked.items()}
         known[quote(page.original or "")] = record.item_id
-        return Converted(
-            *await self._publish(Draft(captured, record.audience or PUBLIC, path=place), page, path, known)
-        )
+        return Converted(*await self._publish(draft, page, path, known))
 
     def _page(self, path: Path) -> Page | None:
         syntax = syntax_of(path)

@@ -18,7 +18,8 @@ from pkn_protocol.records.places import KIND, Placement, placement_fields
 from pkn_protocol.values import dataclass
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.ranks import Key
-from pknd.library.publishing.publisher import Publisher, RecordDraft
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
 from pknd.social.circles.read_only import only_reads
@@ -96,8 +97,7 @@ async def place_items(
 
     done = 0
     for some in parts(list(places), _AT_ONCE):
-        if drafts := await store.read(partial(plan, items=some)):
-            await publisher.write([], records=await publisher.sign(drafts))
+        await publisher.commit_plan(partial(plan, items=some))
         for one in await store.read(partial(unmoved, items=some)):
             yield one
         done += len(some)
@@ -117,13 +117,13 @@ async def set_folders(
             rank = None if new.rank == now.rank else new.rank
             if times := [time for one, time in ((title, now.titled), (rank, now.ranked)) if one is not None]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
-                drafts[tree, path] = RecordDraft(KIND, tree, extra=fields, after=max(times))
+                drafts[tree, path] = RecordDraft(KIND, tree, extra=fields, after=max(times), premises=())
         return drafts
 
     notes = []
     for some in parts(list(folders), _AT_ONCE):
         if drafts := await store.read(partial(plan, keys=some)):
-            await publisher.write([], records=await publisher.sign(list(drafts.values())))
+            await publisher.commit(list(drafts.values()))
             for _, path in await store.read(partial(plan, keys=list(drafts))):
                 notes.append(f'the folder "{path[1:]}" keeps its title or position: {AHEAD}')
     return notes

@@ -19,6 +19,7 @@ from pkn_protocol.text.ancestry import versions_in
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.editing.restating import restated
+from pknd.library.publishing.premises import Overtaken
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
@@ -126,14 +127,12 @@ class Joins:
     async def _write(self, state: ItemState) -> bool:
         """Publish an item's merged text as a new version. Return False if the caller should retry later."""
         store, me = self._env.store, self._env.keys.author
-        now, draft = await store.read(
-            lambda db: (state_of(db, state.item), restated(db, store.files, state, me))
-        )
-        if now != state or draft is None:
-            # Whatever has changed the item causes another turn.
-            return now != state
+        if (draft := await store.read(lambda db: restated(db, store.files, state, me))) is None:
+            return False
         try:
             await self._publisher.publish([replace(draft, is_join=True)])
+        except Overtaken:
+            pass  # The change of the item causes another turn.
         except DomainError as error:
             log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
             return False

@@ -10,6 +10,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import Ancestry, MergePlan
@@ -42,6 +43,7 @@ _MARKDOWN = "text/markdown"
 class Merging:
     """The versions that one merge combines, and their common ancestors."""
 
+    state: ItemState
     held: Held  # a version of the item that gets the result
     own: tuple[Held, ...]  # the versions of that item to merge
     others: tuple[Held, ...]  # the versions to merge from the item's excerpts, or from its original
@@ -103,6 +105,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
         )
     own = tuple(one for one in merged if one.record.item_id == item)
     return Merging(
+        state_of(db, item),
         held,
         own,
         tuple(one for one in merged if one.record.item_id != item),
@@ -153,7 +156,7 @@ def merged_draft(
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
     captured = Captured(
-        kind=kind_after(state_of(db, record.item_id), record),
+        kind=kind_after(merging.state, record),
         title=title or merged_title,
         media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
         text=text,
@@ -166,7 +169,7 @@ def merged_draft(
         url=newest.url,
         links=links_of(without_comments(text)),
     )
-    draft = draft_next(record, captured, replaced_with(db, [one.record.id for one in own]))
+    draft = draft_next(merging.state, record, captured, replaced_with(db, [one.record.id for one in own]))
     links = (*draft.links, *(one.record.item_id for one in merging.others))
     return replace(draft, audience=merging.audience, links=tuple(dict.fromkeys(links))), notes
 

@@ -46,6 +46,7 @@ class EditPlan:
     merged if the edit builds on several concurrent versions.
     """
 
+    state: ItemState
     held: Held
     item: Item
     text: str | None
@@ -98,7 +99,14 @@ def plan_edit(
             request = replace(request, text=base.own_text(db, files, view.me))
     kind = ItemKind(request.kind or kind_after(state, held.record))
     return EditPlan(
-        held, item, None if base is None else base.text, request, replaced_with(db, replaced), kind, shared
+        state,
+        held,
+        item,
+        None if base is None else base.text,
+        request,
+        replaced_with(db, replaced),
+        kind,
+        shared,
     )
 
 

@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
+from pknd.library.publishing.premises import same_heads
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.item_text import read_wording
@@ -49,5 +50,6 @@ def restated(
         url=item.url,
         links=links_of(now.text),
     )
-    draft = draft_next(record, captured, replaced_with(db, (*now.ids, *discarded)))
-    return replace(draft, is_by_others=any(one.record.author != me for one in now.versions))
+    draft = draft_next(state, record, captured, replaced_with(db, (*now.ids, *discarded)))
+    is_by_others = any(one.record.author != me for one in now.versions)
+    return replace(draft, is_by_others=is_by_others, premises=(same_heads(state),))

@@ -29,6 +29,7 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan_merge
 from pknd.library.editing.restating import restated
 from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.references import (
@@ -36,6 +37,7 @@ from pknd.library.references import (
     find_item,
     find_record,
     find_version,
+    find_with_state,
     version_before,
 )
 from pknd.library.versions.editors import check_may_edit
@@ -147,7 +149,7 @@ class Editing:
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""
         store, default = self._env.store, self._config.config.default_audience
-        held = await store.read(lambda db: find_item(db, ref))
+        held, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         captured = await asyncio.to_thread(capture_cutting, held, request)
@@ -156,7 +158,7 @@ class Editing:
             cutting_draft, held, captured, request, people=self._people.view, default=default
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
-        [made] = await self._publisher.publish([draft])
+        [made] = await self._publisher.publish([replace(draft, premises=(goes_on(state, held.record.id),))])
         return await self._items.told(made.record, lambda _: (*notes_on(captured), *notes))
 
     async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:

@@ -30,6 +30,8 @@ from pknd.library.links.mentions import (
     readers_of,
     without_petnames,
 )
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
@@ -44,7 +46,6 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
 _MESSAGE_BYTES = 1000
@@ -54,14 +55,18 @@ _AROUND_CHARS = 40
 
 
 async def suggest(
-    env: Environment, publisher: Publisher, contents: ContentReader, held: Held, request: EditRequest
+    env: Environment,
+    publisher: Publisher,
+    contents: ContentReader,
+    state: ItemState,
+    held: Held,
+    request: EditRequest,
 ) -> Published:
     """Send an edit to the owner of an item, who can accept or decline it.
 
     Raises DomainError if the item is the user's own or not a text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, held.record.item_id
-    state = await store.read(lambda db: state_of(db, item))
     if is_own(state, view.me) and not only_reads(view, state.circle):
         raise DomainError(ErrorCode.CONFLICT, "this text is your own", "edit it instead")
     _check_request(request)
@@ -91,7 +96,8 @@ async def suggest(
     people = await store.read(lambda db: readers_of(db, view, item))
     body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
     body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
-    record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
+    draft = RecordDraft("comment", audience, item, body=body, premises=[goes_on(state, base.ids[0])])
+    [(record, _)] = await publisher.commit([draft])
     name, readers = _deciders(state, view), held.record.audience or PUBLIC
     waits = (
         f"your suggestion waits for {name} to accept it; all readers of the text can see it"

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
+from types import MappingProxyType
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.pages.state import ItemState
@@ -46,10 +47,18 @@ class Attachment:
 
 
 def attachments_of(
-    db: sqlite3.Connection, retracted: Collection[Cid], people: PeopleView
+    db: sqlite3.Connection,
+    retracted: Collection[Cid],
+    people: PeopleView,
+    ending: Collection[Cid] = (),
+    needed: Mapping[bytes, str] = MappingProxyType({}),
 ) -> list[Attachment]:
-    """Decide what happens to the attachments of retracted items, including attachments of attachments."""
-    gone, waiting = set(retracted), list(retracted)
+    """Decide what happens to the attachments of retracted items, including attachments of attachments.
+
+    In an audience change, the items `ending` end in other ways. `needed` maps the files that the unstored
+    copy shows to its audience.
+    """
+    gone, waiting = {*retracted, *ending}, list(retracted)
     found: dict[Cid, Attachment] = {}
     while waiting:
         own = [one.record for one in versions(db, waiting.pop()) if one.record.author == people.me]
@@ -66,11 +75,10 @@ def attachments_of(
                 for one in (*backlinks(db, cid, most=_MOST_NOTES), *_trashed_notes(db, cid))
                 if one.record.item_id not in gone and _counts(one.record, audience, people)
             )
-            now = (
-                _narrowed(audience, {one.record.audience or PUBLIC for one in notes}, people)
-                if notes
-                else None
+            showing = {one.record.audience or PUBLIC for one in notes} | (
+                {needed[cid]} if cid in needed else set()
             )
+            now = _narrowed(audience, showing, people) if showing else None
             found[cid] = Attachment(held, item, now, notes)
             if now is None:
                 gone.add(cid)

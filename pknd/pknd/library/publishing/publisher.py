@@ -4,23 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.rules import ATTACHED, MOVED
 from pkn_protocol.records.batches import BATCH
-from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.cbor import BadEncoding, Value
-from pkn_protocol.records.circles import EpochKey, seal_record
-from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.fields import RecordError
-from pkn_protocol.records.hidden import KIND as HIDDEN
-from pkn_protocol.records.hidden import Insertion, hidden_fields
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Body, Item, Record, Referral, Unknown
+from pkn_protocol.records.model import Body, Item, Record, Referral
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import NOWHERE
@@ -42,24 +35,28 @@ from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
-from pknd.library.publishing.next_version import time_after, version_time, with_lasting
+from pknd.library.publishing.gate import Along, Gate, RecordDraft, expect_added, sign_draft
+from pknd.library.publishing.next_version import version_time, with_lasting
+from pknd.library.publishing.premises import Overtaken, Premise, replanning
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
-from pknd.social.circles.membership import stored_membership, writing_key
-from pknd.social.circles.read_only import check_may_sign
-from pknd.social.circles.section_checks import check_not_waiting
-from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.read_only import check_writer
 from pknd.social.people.service import People
-from pknd.social.trust.former_readers import ingest_own
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
+from pknd.storage.store.contents.blocks import (
+    IN_ROW_BYTES,
+    OwnFile,
+    put_blocks,
+    put_files,
+    put_own_file,
+    share_blocks,
+)
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.ingest import Outcome, Status, ingest
-from pknd.storage.store.records.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
@@ -121,6 +118,7 @@ class Draft:
     batch: bytes | None = None  # shared by the first versions of one import
     onward: bool = False
     referral: Referral | None = None
+    premises: tuple[Premise, ...] = ()
 
     @property
     def extra(self) -> dict[str, Value]:
@@ -149,24 +147,11 @@ class Made:
     """Signed draft that is ready to be stored."""
 
     record: Record
-    wire: Record  # what peers get: `record` itself, or its encrypted wrapper
     plan: PlannedPayload | None
     draft: Draft
     sketch: Sketch | None
     hidden: Sequence[Insertion] = ()
-
-
-@value_class
-class RecordDraft:
-    """Unsigned record without text or file, such as an erasure. Its timestamp will be later than `after`."""
-
-    kind: str
-    audience: str | None
-    item: Cid | None = None
-    replaces: tuple[Cid, ...] = ()
-    extra: dict[str, Value] | None = None
-    expires: int | None = None
-    after: int = 0
+    on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
 
 
 class Publisher:
@@ -189,22 +174,19 @@ class Publisher:
         self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
 
-    async def publish(
-        self, drafts: Sequence[Draft], *, along: Callable[[sqlite3.Connection], object] | None = None
-    ) -> list[Made]:
+    async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
         """Sign, store and announce drafts. Return when all are on disk.
 
         Raises:
             CaptureError: a file cannot be read.
-            DomainError: a record would be invalid, or the disk is full.
+            DomainError: a record would be invalid, the gate refuses it, or the disk is full.
         """
-        epochs = {name: await self.epoch(name) for name in {d.audience for d in drafts} - {PUBLIC}}
-        made = await asyncio.to_thread(self.make_all, drafts, epochs)
-        await self.write(made, along=along)
+        made = await self.sign(drafts)
+        await self.commit(made)
         return made
 
     def check_room(self, made: Sequence[Made]) -> None:
-        """Raise DomainError if the disk has no room for these records. Call it before `write`. Blocking."""
+        """Raise DomainError if the disk has no room for these records. Call it before `commit`. Blocking."""
         self.check_bytes(sum(_bytes_needed(one) for one in made))
 
     @property
@@ -223,26 +205,38 @@ class Publisher:
         """Add the metadata and text extracted from an audio, video or document file. Blocking."""
         return described(captured, self.media)
 
-    def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
+    async def sign(self, drafts: Sequence[Draft]) -> list[Made]:
+        return await asyncio.to_thread(self.make_all, drafts) if drafts else []
+
+    def make_all(self, drafts: Sequence[Draft]) -> list[Made]:
         """Turn drafts into signed records, without storing them. Blocking.
 
         Raises CaptureError or DomainError if a draft cannot be published.
         """
         drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
         analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
-        # `epochs` has the encryption key of each non-public audience.
-        made = [
-            self.make(draft, one, epochs.get(draft.audience))
-            for draft, one in zip(drafts, analysed, strict=True)
-        ]
+        made = [self.make(draft, one) for draft, one in zip(drafts, analysed, strict=True)]
         self.check_room(made)
         return made
 
-    def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
-        """Turn a draft into a signed record. A non-public draft is also encrypted. Blocking.
+    def make_file(self, draft: Draft) -> Made:
+        """Sign a draft, and move its large blocks to disk, since a commit may have many files. Blocking."""
+        [made] = self.make_all([draft])
+        if made.plan is None:
+            return made
+        large = {cid: block for cid, block in made.plan.blocks if len(block) > IN_ROW_BYTES}
+        for cid, block in large.items():
+            self._env.store.files.write(cid, block)
+        plan = replace(made.plan, blocks=tuple(one for one in made.plan.blocks if one[0] not in large))
+        draft = replace(made.draft, captured=replace(made.draft.captured, data=b""))
+        return replace(made, plan=plan, draft=draft, on_disk=[(cid, len(large[cid])) for cid in large])
+
+    def make(self, draft: Draft, analysed: Analysed) -> Made:
+        """Turn a draft into a signed record. A non-public payload gets a key of its own. Blocking.
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
+        check_writer(self.people, draft.audience)  # A reader need not wait for the gate's refusal.
         if self._would_reveal(draft):
             draft = replace(draft, hides_as_before=True)
             [analysed] = analyse_items([wording_of(draft.content, self.default_lang)])
@@ -250,7 +244,10 @@ class Publisher:
         traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
         plan = (
             plan_payload(
-                _kept(captured), sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces
+                _kept(captured),
+                sealed=draft.audience != PUBLIC,
+                random_bytes=self._env.random_bytes,
+                traces=traces,
             )
             if draft.same_as is None
             else same_payload(draft.same_as)
@@ -261,24 +258,16 @@ class Publisher:
         )
         body, time, text = self._completed(body, draft)
         if text is not None and text != draft.captured.text:
-            return self.make(replace(draft, captured=_respelled(draft.captured, text)), analysed, epoch)
+            return self.make(replace(draft, captured=_respelled(draft.captured, text)), analysed)
         body = with_mentions(body, captured, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
-        audience = None if epoch is None else draft.audience
-        record, wire = self._sign(
-            captured.kind.value,
-            body,
-            audience,
-            epoch,
-            draft.item,
-            draft.replaces,
-            captured.dated,
-            draft.expires,
-            time=time,
-            extra=draft.extra or None,
+        kind, extra = captured.kind.value, draft.extra or None
+        whole = RecordDraft(
+            kind, draft.audience, draft.item, draft.replaces, extra, draft.expires, body=body, premises=()
         )
-        return Made(record, wire, plan, draft, analysed.sketch, hidden)
+        record = sign_draft(self._env, whole, time=time, dated=captured.dated)
+        return Made(record, plan, draft, analysed.sketch, hidden)
 
     def _would_reveal(self, draft: Draft) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
@@ -287,167 +276,110 @@ class Publisher:
             return False
         return self._env.store.read_now(lambda db: was_hidden(db, passages, items, self.people.me))
 
-    async def sign(self, drafts: Sequence[RecordDraft]) -> list[Arrival]:
-        """Sign records without storing them, so the caller can pass them to `write` with other changes."""
-        epochs = {
-            name: await self.epoch(name) for name in {one.audience or PUBLIC for one in drafts} - {PUBLIC}
-        }
-
-        def signed(one: RecordDraft) -> Arrival:
-            time, epoch = time_after(self._env.now(), [one.after]), epochs.get(one.audience or PUBLIC)
-            record, wire = self._sign(
-                one.kind,
-                Unknown(),
-                one.audience,
-                epoch,
-                one.item,
-                one.replaces,
-                None,
-                one.expires,
-                time=time,
-                extra=one.extra,
-            )
-            return Arrival(wire, None if wire is record else record)
-
-        return await asyncio.to_thread(lambda: list(map(signed, drafts)))
-
-    async def write(
+    async def commit(
         self,
-        made: Sequence[Made],
-        *,
-        records: Sequence[Arrival] = (),
-        along: Callable[[sqlite3.Connection], object] | None = None,
-    ) -> None:
-        """Store signed drafts and then `records` in one transaction, and announce them to peers."""
-        now, near, files = self._env.now(), self._people.view.near, self._env.store.files
-        large = [
-            (cid, block)
-            for one in made
-            if one.plan is not None
-            for cid, block in one.plan.blocks
-            if len(block) > IN_ROW_BYTES
-        ]
-        for cid, block in large:
+        records: Sequence[Made | RecordDraft],
+        *premises: Premise,
+        along: Along | None = None,
+        refused: Callable[[Made, DomainError], None] | None = None,
+    ) -> list[tuple[Record, Outcome]]:
+        """Store versions and then the other records in one transaction, and announce them. Return the others.
+
+        The transaction first checks `premises`, the premises of each record, and the user's role. A failed
+        check raises DomainError and stores nothing. With `refused`, such a version alone is left out.
+        """
+        env, made = self._env, [one for one in records if isinstance(one, Made)]
+        for plan in filter(None, (one.plan for one in made)):
             # Write and sync large blocks in a separate thread, so as not to block the shared writer.
-            await asyncio.to_thread(files.write, cid, block)
+            for cid, block in plan.blocks:
+                if len(block) > IN_ROW_BYTES:
+                    await asyncio.to_thread(env.store.files.write, cid, block)
+            if plan.is_copied and plan.reference is not None:
+                await asyncio.to_thread(write_copy, env.store.files, _own_file(plan.reference))
+
+        def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, Outcome]]]:
+            gate, admitted, stored = Gate(db, env, self.people), [], []
+            for check in premises:
+                check(db)
+            for one in made:
+                try:
+                    gate.admit(one.record, one.draft.premises)
+                    admitted.append(one)
+                except DomainError as error:
+                    if refused is None:
+                        raise
+                    refused(one, error)
+            others = [(one, sign_draft(env, one)) for one in records if isinstance(one, RecordDraft)]
+            for draft, record in others:
+                gate.admit(record, draft.premises, needs_admin=draft.needs_admin)
+            if admitted:
+                self._store_versions(db, gate, admitted)
+            for draft, record in others:
+                expect_added(outcome := gate.store(record, older_keys=draft.older_keys), record)
+                gate.store_hidden(record, draft.hidden)
+                stored.append((record, outcome))
+            for finish in filter(None, (*(draft.along for draft, _ in others), along)):
+                finish(db)
+            return gate, stored
+
+        gate, stored = await env.store.write(work)
+        if gate.has_changed_team:
+            await self._people.circles_changed(())
+        if gate.travelling:
+            self._announce(gate.travelling)
+        return stored
+
+    async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[RecordDraft]]) -> None:
+        """Commit the records that `plan` drafts, and plan again if they are overtaken."""
+
+        async def act() -> None:
+            if drafts := await self._env.store.read(plan):
+                await self.commit(drafts)
+
+        await replanning(act)
+
+    async def write_public(
+        self, kind: str, body: Body, *, replaces: tuple[Cid, ...] = (), along: Along | None = None
+    ) -> None:
+        """Publish a profile or a vouch."""
+        await self.commit([RecordDraft(kind, PUBLIC, replaces=replaces, body=body, along=along, premises=())])
+
+    def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[Made]) -> None:
+        files, arrivals = self._env.store.files, []
         for one in made:
-            if one.plan is not None and one.plan.is_copied and one.plan.reference is not None:
-                await asyncio.to_thread(write_copy, files, _own_file(one.plan.reference))
-
-        arrivals = [_arrival(one) for one in made]
-        hidden = await self._sign_hidden([(one.record, one.hidden) for one in made if one.hidden])
-
-        def work(db: sqlite3.Connection) -> list[Record]:
-            for one in made:
-                if one.draft.web_page_text:
-                    # First, so that the index finds it.
-                    put_web_page(db, one.record.item_id, one.draft.web_page_text)
-            outcomes = ingest_many(db, arrivals, now=now, near=near)
-            blocks: list[tuple[Cid, bytes, int]] = []
-            for one, outcome in zip(made, outcomes, strict=True):
-                _expect_added(outcome, one.record)
-                if one.plan is not None:
-                    blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
-                    if one.plan.same_as is not None:
-                        share_blocks(db, one.plan.same_as, record=outcome.rowid)
-                    if (own := one.plan.reference) is not None:
-                        if one.plan.is_copied:
-                            put_copy(db, files, _own_file(own), record=outcome.rowid)
-                        else:
-                            put_own_file(db, _own_file(own), record=outcome.rowid)
-            put_blocks(db, files, blocks)
-            for one, outcome in zip(made, outcomes, strict=True):
-                keep_text(db, outcome.rowid, one.record, one.draft.captured)
-            _put_hidden(db, hidden, now)
-            for one in made:
-                if one.draft.source is not None and one.draft.moved_from is not None:
-                    move_source(db, one.draft.moved_from, one.draft.source.path)
-            put_sources(db, [source for one in made if (source := _source(one)) is not None])
-            travelling = []
-            for other in records:
-                outcome, copies = ingest_own(db, self._env, other.cited, other.record, near=near)
-                _expect_added(outcome, other.cited)
-                travelling += copies
-            if along is not None:
-                along(db)
-            return travelling
-
-        others = await self._env.store.write(work)
-        self._announce([*(one.record for one in hidden), *(one.wire for one in made), *others])
-
-    async def write_record(
-        self,
-        kind: str,
-        body: Body,
-        *,
-        audience: str | None = None,
-        item: Cid | None = None,
-        replaces: tuple[Cid, ...] = (),
-        along: Callable[[sqlite3.Connection], object] | None = None,
-        hidden: Sequence[Insertion] = (),
-        extra: dict[str, Value] | None = None,
-    ) -> tuple[Record, Outcome]:
-        """Publish a record that has no file content, such as a profile or a comment."""
-        # A former member of a circle may still retract what they wrote there.
-        has_left = kind == "retraction"
-        epoch = (
-            None if audience in (None, PUBLIC) else await self.epoch(audience or TRUSTED, has_left=has_left)
-        )
-        record, wire = await asyncio.to_thread(
-            self._sign, kind, body, audience, epoch, item, replaces, None, extra=extra
-        )
-        # `hidden` has the private passages cut from the text. They are stored for the user alone.
-        kept = await self._sign_hidden([(record, hidden)] if hidden else [])
-        now, near = self._env.now(), self._people.view.near
-
-        def work(db: sqlite3.Connection) -> tuple[Outcome, list[Record]]:
-            outcome, travelling = ingest_own(db, self._env, record, wire, near=near)
-            _put_hidden(db, kept, now)
-            if along is not None:
-                _expect_added(outcome, record)
-                along(db)
-            return outcome, travelling
-
-        outcome, travelling = await self._env.store.write(work)
-        _expect_added(outcome, record)
-        self._announce([*(one.record for one in kept), *travelling])
-        return record, outcome
+            if one.draft.web_page_text:
+                # First, so that the index finds it.
+                put_web_page(db, one.record.item_id, one.draft.web_page_text)
+            inner = None if one.record.audience is None else one.record
+            arrivals.append(Arrival(gate.seal(one.record), inner, one.sketch, complete=one.plan is not None))
+        outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)
+        blocks: list[tuple[Cid, bytes, int]] = []
+        for one, outcome in zip(made, outcomes, strict=True):
+            expect_added(outcome, one.record)
+            if one.on_disk and len(put_files(db, files, one.on_disk, record=outcome.rowid)) < len(
+                one.on_disk
+            ):
+                raise Overtaken("the store has just deleted its unused files")
+            if one.plan is not None:
+                blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
+                if one.plan.same_as is not None:
+                    share_blocks(db, one.plan.same_as, record=outcome.rowid)
+                if (own := one.plan.reference) is not None:
+                    if one.plan.is_copied:
+                        put_copy(db, files, _own_file(own), record=outcome.rowid)
+                    else:
+                        put_own_file(db, _own_file(own), record=outcome.rowid)
+        put_blocks(db, files, blocks)
+        for one, outcome in zip(made, outcomes, strict=True):
+            gate.store_hidden(one.record, one.hidden)
+            keep_text(db, outcome.rowid, one.record, one.draft.captured)
+            if one.draft.source is not None and one.draft.moved_from is not None:
+                move_source(db, one.draft.moved_from, one.draft.source.path)
+        put_sources(db, [source for one in made if (source := _source(one)) is not None])
 
     def announce_wire(self, records: Sequence[Record]) -> None:
         """Announce records that another service has stored."""
         self._announce(records)
-
-    async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
-        """Get the current encryption key for an audience. Create the key if it does not exist yet."""
-        # With `has_left`, the last known key of a circle that the user has left will do.
-        # Usually the key exists, and reading need not wait for what is being written.
-        known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
-        if known is not None:
-            return known
-        if name_in(audience) is not None:
-            made = await self._env.store.write(lambda db: self._new_circle_key(db, audience))
-            await self._people.circles_changed(())
-            return made
-        members = self._people.view.readers(audience)
-        epoch, grants = await self._env.store.write(
-            lambda db: current_epoch(db, self._env, audience, members)
-        )
-        if grants and audience != PRIVATE:
-            self._announce(grants)
-        return epoch
-
-    def known_epoch(
-        self, db: sqlite3.Connection, audience: str, *, has_left: bool = False
-    ) -> EpochKey | None:
-        """Read an audience's current encryption key. Return None if it has yet to be created."""
-        if name_in(audience) is not None:
-            # Its epochs begin when its members change.
-            return _circle_key(db, self._people.view, audience, has_left=has_left)
-        return known_epoch(db, self._env.keys.author, audience)
-
-    def _new_circle_key(self, db: sqlite3.Connection, audience: str) -> EpochKey:
-        check_not_waiting(db, self._people.view, audience)
-        return TeamWriter(db, self._env, audience).key()
 
     def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
         """Fill in the fields of a new version that need a database read, such as its link targets.
@@ -534,88 +466,10 @@ class Publisher:
         )
         return targets, text
 
-    async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
-        """Sign the private comments cut from texts, as records that only the user's devices can decrypt."""
-        if not texts:
-            return []
-        epoch = await self.epoch(PRIVATE)
-        signed = (
-            self._sign(HIDDEN, Unknown(), PRIVATE, epoch, one.item_id, (), None, one.expires, extra=fields)
-            for one, insertions in texts
-            for fields in hidden_fields(one.id, insertions)
-        )
-        return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
-
-    def _sign(
-        self,
-        kind: str,
-        body: Body,
-        audience: str | None,
-        epoch: EpochKey | None,
-        item: Cid | None,
-        replaces: tuple[Cid, ...],
-        dated: int | None,
-        expires: int | None = None,
-        *,
-        time: int | None = None,
-        extra: dict[str, Value] | None = None,
-    ) -> tuple[Record, Record]:
-        check_may_sign(self._env.store, self.people, kind, audience, item)
-        keys = self._env.keys
-        try:
-            record = sign_record(
-                author=keys.author,
-                key=keys.device_key,
-                time=self._env.now() if time is None else time,
-                kind=kind,
-                body=body,
-                audience=None if epoch is None else audience,
-                item=item,
-                replaces=replaces,
-                dated=dated,
-                expires=expires,
-                extra=extra,
-            )
-            if epoch is None:
-                return record, record
-            nonce = self._env.random_bytes(NONCE_BYTES)
-            return record, seal_record(record, epoch=epoch, key=keys.device_key, nonce=nonce)
-        except (RecordError, BadEncoding) as error:
-            raise DomainError(
-                ErrorCode.NOT_CAPTURED, f"this cannot be published: {error}", "shorten or change it"
-            ) from error
-
 
 def _respelled(captured: Captured, text: str) -> Captured:
     data, links = text.encode(), links_of(without_comments(text, captured.media_type))
     return replace(captured, text=text, data=data, size=len(data), links=links)
-
-
-def _circle_key(
-    db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
-) -> EpochKey | None:
-    """Get the encryption key of a circle (team). Raises DomainError if the user is not a member."""
-    if audience in view.circles:
-        return writing_key(db, view, audience)  # None until the circle has a key
-    members = stored_membership(db, audience) if has_left else None
-    epoch = None if members is None else members.last_key(db)
-    if epoch is None:
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"you are not in the team {name_in(audience)!r}",
-            NextStep(Step.LIST_CIRCLES),
-        )
-    return epoch
-
-
-def _arrival(made: Made) -> Arrival:
-    inner = None if made.wire is made.record else made.record
-    return Arrival(made.wire, inner, made.sketch, complete=made.plan is not None)
-
-
-def _put_hidden(db: sqlite3.Connection, hidden: Sequence[Arrival], now: int) -> None:
-    for one in hidden:
-        _expect_added(ingest(db, one.record, now=now, inner=one.inner), one.cited)
 
 
 def _own_file(own: FileReference) -> OwnFile:
@@ -640,25 +494,8 @@ def _bytes_needed(made: Made) -> int:
     size = 0 if copied is None else copied.size
     size += 3 * sum(len(text) for _, text in made.hidden)
     return (
-        3 * len(made.wire.block)
+        3 * len(made.record.block)
         + sum(len(block) for _, block in blocks)
         + size
         + len(made.draft.web_page_text)
     )
-
-
-def _expect_added(outcome: Outcome, record: Record) -> None:
-    if outcome.status is Status.RETRACTED:
-        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
-    if outcome.reason == DEVICE_REMOVED:
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            "this computer was removed from your devices",
-            "stop pkn, and start it with --new-key",
-        )
-    if outcome.status not in (Status.ADDED, Status.KNOWN):
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
-            "check this computer's clock",
-        )

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.captured import Captured
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Draft
 from pknd.social.trust.own_circles import PUBLIC
 
 
 def draft_next(
-    base: Record, captured: Captured, replaces: tuple[Cid, ...], *, has_new_text: bool = True
+    state: ItemState,
+    base: Record,
+    captured: Captured,
+    replaces: tuple[Cid, ...],
+    *,
+    has_new_text: bool = True,
 ) -> Draft:
     """Draft the version after `base`, with all its fields. A caller that wants otherwise replaces them.
 
     A new text brings its own links. If `captured` has no content, that of `base` stays. The publisher adds
-    the fields that follow from the item's state, such as its folder and level.
+    the fields that follow from the item's state, such as its folder and level. `state` must be from the
+    snapshot in which `base` was chosen.
     """
     body = body_of(base)
     keeps_content = captured.data is None and captured.path is None and body.payload is not None
@@ -32,6 +40,7 @@ def draft_next(
         onward=body.onward,
         referral=body.referral,
         expires=base.expires,
+        premises=(goes_on(state, base.id),),
     )
 
 

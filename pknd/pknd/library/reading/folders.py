@@ -26,7 +26,8 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.library.editing.filing import AHEAD, obstacle, set_folders
 from pknd.library.editing.moves import no_folder
 from pknd.library.editing.placing import place_draft
-from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.reading.trash import batch_folder, in_trash, trasher
@@ -162,9 +163,7 @@ class Folders:
         store, publisher = self._env.store, self._publisher
         for number, items in enumerate(parts(list(places), _AT_ONCE)):
             yield Progress(number * _AT_ONCE, len(places))
-            await publisher.write(
-                [], records=await publisher.sign(await store.read(partial(drafts, items=items)))
-            )
+            await publisher.commit_plan(partial(drafts, items=items))
             for one in await store.read(partial(unmoved, items=items)):
                 yield one
 

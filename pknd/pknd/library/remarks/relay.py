@@ -9,23 +9,16 @@ import sqlite3
 from collections.abc import Callable, Sequence
 
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.circles import seal_record
-from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
-from pknd.social.trust.former_readers import ingest_own
-from pknd.social.trust.own_circles import TRUSTED, current_epoch
+from pknd.library.publishing.gate import Gate, RecordDraft, retraction_draft, sign_draft
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.relayed import (
     Due,
-    Outdated,
     due_remarks,
     is_passed_on,
     opened,
@@ -71,66 +64,25 @@ class RemarkRelay:
 
     def _write(self, db: sqlite3.Connection) -> list[Record]:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
-        me = self._env.keys.author
-        written: list[Record] = []
+        me, gate = self._env.keys.author, Gate(db, self._env, self._people.view)
         for due in due_remarks(db, me, most=_AT_ONCE):
-            written += self._pass_on(db, due)
+            self._pass_on(db, gate, due)
         for outdated in outdated_relays(db, me, most=_AT_ONCE):
             retraction = outdated.retraction
             if retraction is not None and not is_passed_on(db, me, retraction.record.id):
-                written += self._pass_on(db, retraction)
-            written += self._take_back(db, outdated)
-        return written
+                self._pass_on(db, gate, retraction)
+            record = sign_draft(self._env, retraction_draft(outdated.audience, outdated.id))
+            if not (outcome := gate.store(record, older_keys=True)).removed:
+                raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
+        return gate.travelling
 
-    def _pass_on(self, db: sqlite3.Connection, due: Due) -> list[Record]:
-        record = self._signed(
-            KIND,
-            Unknown(),
-            due.audience,
-            due.item,
-            expires=due.record.expires,
-            extra=carried(due.record, vouching_for(db, due.record)),
-        )
+    def _pass_on(self, db: sqlite3.Connection, gate: Gate, due: Due) -> None:
+        extra = carried(due.record, vouching_for(db, due.record))
+        # It is planned inside its transaction.
+        draft = RecordDraft(KIND, due.audience, due.item, (), extra, due.record.expires, premises=())
+        record = sign_draft(self._env, draft)
         if opened(record.block) is None:
             # Readers would keep it without effect, and the next look would write it again.
             log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(due.record.id))
-            return []
-        return self._seal(db, record)[1]
-
-    def _take_back(self, db: sqlite3.Connection, outdated: Outdated) -> list[Record]:
-        record = self._signed("retraction", Retraction(), outdated.audience, outdated.id)
-        outcome, written = self._seal(db, record)
-        if not outcome.removed:
-            raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
-        return written
-
-    def _signed(
-        self,
-        kind: str,
-        body: Body,
-        audience: str,
-        item: Cid,
-        *,
-        expires: int | None = None,
-        extra: dict[str, Value] | None = None,
-    ) -> Record:
-        return sign_record(
-            author=self._env.keys.author,
-            key=self._env.keys.device_key,
-            time=self._env.now(),
-            kind=kind,
-            body=body,
-            audience=audience,
-            item=item,
-            expires=expires,
-            extra=extra,
-        )
-
-    def _seal(self, db: sqlite3.Connection, record: Record) -> tuple[Outcome, list[Record]]:
-        """Encrypt a record for its audience and store it. Return the outcome and the records to send."""
-        env, view, audience = self._env, self._people.view, record.audience or TRUSTED
-        epoch, grants = current_epoch(db, env, audience, view.readers(audience))
-        nonce = env.random_bytes(NONCE_BYTES)
-        sealed = seal_record(record, epoch=epoch, key=env.keys.device_key, nonce=nonce)
-        outcome, travelling = ingest_own(db, env, record, sealed, near=view.near)
-        return outcome, [*grants, *travelling]
+        else:
+            gate.store(record)

@@ -17,11 +17,12 @@ from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, T
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
-from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
+from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
 from pkn_protocol.records.referrals import ANSWER_BYTES, referral_in
 from pknd.base.errors import DomainError
@@ -38,9 +39,11 @@ from pknd.library.links.targets import named_item
 from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
+from pknd.library.publishing.gate import RecordDraft, retraction_draft
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
-from pknd.library.references import find_item, find_record
+from pknd.library.references import find_item, find_record, find_with_state
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.resolving import first_of_thread, followed, thread_marks
 from pknd.library.remarks.seen_readers import check_readers
@@ -85,7 +88,7 @@ class Remarks:
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = checked_text(without_petnames(self._people.view, text), "comment")
 
-        def find(db: sqlite3.Connection) -> tuple[Held, Cid]:
+        def find(db: sqlite3.Connection) -> tuple[ItemState, Held, Cid]:
             held = find_record(db, ref)
             reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
             if isinstance(held.record.body, Comment):
@@ -98,17 +101,18 @@ class Remarks:
                 reply_to is not None and present_id(db, reply_to.record.item_id) == held.record.item_id
             )
             self._check_readers(db, ref, reply_to if reply_to and is_earlier else held, request.base)
+            state = state_of(db, held.record.item_id)
             if reply_to is None:
-                return held, held.record.id
+                return state, held, held.record.id
             if not isinstance(reply_to.record.body, Comment) or reply_to.record.item != held.record.item_id:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"{request.reply_to!r} is not a comment on {_called(held)}",
                     NextStep(Step.SHOW_ITEM, {"item": ref}),
                 )
-            return held, name_of(reply_to.record)
+            return state, held, name_of(reply_to.record)
 
-        held, about = await self._env.store.read(find)
+        state, held, about = await self._env.store.read(find)
         if request.answer and held.record.kind != "question":
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -123,32 +127,37 @@ class Remarks:
             message = f"{_called(held)} was not passed on to you, so there is no asker behind it"
             raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary answer")
         if request.mark in THREAD_MARKS:
-            return await self._resolve(held, Comment(about, text, mark=request.mark))
+            return await self._resolve(state, held, Comment(about, text, mark=request.mark))
         if request.mark is None and request.quote is None:
-            return await self._write(held, "comment", Comment(about, text, onward=request.onward))
+            return await self._write(state, held, "comment", Comment(about, text, onward=request.onward))
         base, store = request.base, self._env.store
         if not base and split_version(ref)[1] is None:
             joined = await store.read(lambda db: merged_text(db, store.files, held))
             base = tuple(map(cid_text, joined.ids)) if joined else ()
         if request.mark is not None:
-            return await self._mark(held, Comment(about, text), request.mark, base)
+            return await self._mark(state, held, Comment(about, text), request.mark, base)
         read = await store.read(lambda db: _versions_read(db, held, base))
         return await self._write(
+            state,
             held,
             "comment",
             Comment(about, text, quote=await self.quotes.take(read, request), onward=request.onward),
         )
 
-    async def _resolve(self, held: Held, body: Comment) -> Remark:
+    async def _resolve(self, state: ItemState, held: Held, body: Comment) -> Remark:
         """Post the reply that resolves a thread, or reopens it."""
         view = self._people.view
         first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
         marks = await self._env.store.read(lambda db: thread_marks(db, first, view))
         if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARKS.values():
             return self.told(first, held, unchanged=True)
-        return await self._write(held, "comment", replace(body, about=name_of(first), base=followed(marks)))
+        return await self._write(
+            state, held, "comment", replace(body, about=name_of(first), base=followed(marks))
+        )
 
-    async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
+    async def _mark(
+        self, state: ItemState, held: Held, body: Comment, mark: str, named: Sequence[str]
+    ) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
         view, now = self._people.view, self._env.now()
 
@@ -164,9 +173,9 @@ class Remarks:
         # Do not post the same verdict twice within a minute.
         if recent is not None and recent.shown and recent.record.body == marked:
             return self.told(recent.record, held, unchanged=True)
-        return await self._write(held, "comment", marked)
+        return await self._write(state, held, "comment", marked)
 
-    async def edit(self, held: Held, request: EditRequest) -> Published:
+    async def edit(self, state: ItemState, held: Held, request: EditRequest) -> Published:
         """Change the text of one of the user's comments."""
         record, body = held.record, held.record.body
         if record.author != self._env.keys.author:
@@ -196,7 +205,7 @@ class Remarks:
         if text == await self._env.store.read(lambda db: own_words(body, as_written(db, record, body.text))):
             said = self.told(record, item, unchanged=True)
         else:
-            said = await self._write(item, "comment", replace(body, text=text), earlier=record)
+            said = await self._write(state, item, "comment", replace(body, text=text), earlier=record)
         return Published(
             id=said.id,
             kind=said.kind,
@@ -216,19 +225,19 @@ class Remarks:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"a rating is 1, 2, 3, 4 or 5, and not {value}", "5 is the best"
             )
-        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "rating"))
+        state, held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "rating"))
         if value is None:
             return await self._take_back(held, own, f"you have not rated {_called(held)}")
         await self._env.store.read(lambda db: self._check_readers(db, ref, held, shown))
         current = _current(own)
         if current is not None and isinstance(current.body, Rating) and current.body.value == value:
             return self.told(current, held, unchanged=True)
-        return await self._write(held, "rating", Rating(held.record.id, value), earlier=current)
+        return await self._write(state, held, "rating", Rating(held.record.id, value), earlier=current)
 
     async def tag(self, ref: str, request: TagRequest) -> Remark:
         """Change the user's own tags on an item."""
         add, remove = clean_tags(request.add), clean_tags(request.remove)
-        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "tagging"))
+        state, held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "tagging"))
         if add:
             await self._env.store.read(lambda db: self._check_readers(db, ref, held, request.shown))
         current = _current(own)
@@ -250,7 +259,7 @@ class Remarks:
             )
         if current is not None and set(tags) == set(before):
             return self.told(current, held, unchanged=True)
-        return await self._write(held, "tagging", Tagging(held.record.id, tags), earlier=current)
+        return await self._write(state, held, "tagging", Tagging(held.record.id, tags), earlier=current)
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Recommend another person's public item to an audience, with an optional note."""
@@ -262,12 +271,11 @@ class Remarks:
                 "use trusted, public, a team or a person",
             )
         note = checked_text(request.note, "note") if request.note else ""
-        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
+        state, held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
         if isinstance(item := held.record.body, Item) and await self._env.store.read(
             lambda db: is_feed_entry(db, held)
         ):
             return await self._share_entry(held, item, request.audience, note)
-        state = await self._env.store.read(lambda db: state_of(db, held.record.item_id))
         if is_own(state, self._env.keys.author) and held.record.audience is not None:
             step = NextStep(Step.CHANGE_READERS, {"item": ref})
             raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own", step)
@@ -284,7 +292,7 @@ class Remarks:
         current = _current(own)
         if current is not None and current.body == body and (current.audience or PUBLIC) == audience:
             return self.told(current, held, unchanged=True)
-        return await self._write(held, "share", body, earlier=current, audience=audience)
+        return await self._write(state, held, "share", body, earlier=current, audience=audience)
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
         """Share an RSS or Atom entry by publishing a bookmark of its URL. The text is not copied."""
@@ -302,20 +310,29 @@ class Remarks:
         ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, web_page, default=audience)
         if isinstance(ready, Unchanged):
             return self.told(ready.record, held, unchanged=True)
-        [made] = await self._publisher.publish([ready[0].draft])
+        await self._publisher.commit([made := ready[1]])
         return self.told(made.record, held)
 
     def _check_readers(self, db: sqlite3.Connection, ref: str, held: Held, shown: Sequence[str]) -> None:
         check_readers(db, self._people.view, held.record.item_id, shown, typed=ref, now=self._env.now())
 
-    def _item_and_own(self, db: sqlite3.Connection, ref: str, kind: str) -> tuple[Held, list[Held]]:
-        held = find_item(db, ref)
+    def _item_and_own(
+        self, db: sqlite3.Connection, ref: str, kind: str
+    ) -> tuple[ItemState, Held, list[Held]]:
+        held, state = find_with_state(db, ref)
         if not isinstance(held.record.body, Item):
             raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {held.record.kind}", "name a page or file")
-        return held, own_remarks(db, held.record.item_id, kind, self._env.keys.author)
+        return state, held, own_remarks(db, held.record.item_id, kind, self._env.keys.author)
 
     async def _write(
-        self, held: Held, kind: str, body: Body, *, earlier: Record | None = None, audience: str | None = None
+        self,
+        state: ItemState,
+        held: Held,
+        kind: str,
+        body: Body,
+        *,
+        earlier: Record | None = None,
+        audience: str | None = None,
     ) -> Remark:
         readers = audience
         if readers is None:
@@ -349,9 +366,9 @@ class Remarks:
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
-        record, _ = await self._publisher.write_record(
-            kind, body, audience=readers, item=held.record.item_id, replaces=replaces, hidden=hidden
-        )
+        premises = [goes_on(state, held.record.id)]
+        draft = RecordDraft(kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises)
+        [(record, _)] = await self._publisher.commit([draft])
         told = self.told(record, held)
         if isinstance(body, Comment):
             check = partial(comment_warnings, view=self._people.view, about=held.record, text=own_words(body))
@@ -363,10 +380,9 @@ class Remarks:
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
         names = {name_of(one.record): one.record.audience for one in own}
-        for name, audience in names.items():
-            record, _ = await self._publisher.write_record(
-                "retraction", Retraction(), audience=audience, item=name
-            )
+        *_, (record, _) = await self._publisher.commit(
+            [retraction_draft(names[name], name) for name in names]
+        )
         await self._env.store.erase_traces()
         return self.told(record, held)
 

@@ -32,6 +32,7 @@ from pkn_protocol.control.sign_offs import (
     ToRead,
 )
 from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
@@ -45,6 +46,8 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import restated
 from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.references import find_item
@@ -75,6 +78,7 @@ _CAUSES = (Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE)
 class _Mark:
     """Contents of a sign-off record before it is signed and stored."""
 
+    state: ItemState
     mark: str
     base: tuple[Cid, ...]
     text: str
@@ -187,7 +191,9 @@ class SignOffs:
             same = [one for one in ledger.own_reads if set(one.base) == set(base)]
             if same and not answers:
                 return same[-1].record.id
-            return _Mark(READ, base, WORDS[READ], {"answers": answers[:MOST_ANSWERS]} if answers else {})
+            return _Mark(
+                ledger.state, READ, base, WORDS[READ], {"answers": answers[:MOST_ANSWERS]} if answers else {}
+            )
 
         async with self._writing:
             written = await self._write(ref, READ, await self._read(ref, plan))
@@ -206,7 +212,7 @@ class SignOffs:
         def plan(ledger: Ledger) -> _Mark | Cid:
             own = (one for one in ledger.approvals if one.record.author == ledger.view.me)
             same = next((one.record.id for one in own if set(one.base) == set(base)), None)
-            return same or _Mark(APPROVED, base, WORDS[APPROVED], {})
+            return same or _Mark(ledger.state, APPROVED, base, WORDS[APPROVED], {})
 
         async with self._writing:
             base = await self._as_one(ref, await self._read(ref, check))
@@ -229,7 +235,7 @@ class SignOffs:
             check_secret(note, ledger.state.circle or "")
             return base, _members(ledger, request.people)
 
-        def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[Request]]:
+        def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[_Mark]]:
             covered = [
                 one
                 for one in ledger.open_requests
@@ -238,7 +244,11 @@ class SignOffs:
             ]
             same = next((one for one in covered if ledger.text(one.first.base).is_current), None)
             if same is None or request.again:
-                return _asking(ledger, base, people, due, note), None, covered
+                return (
+                    _asking(ledger, base, people, due, note),
+                    None,
+                    [_ending(ledger, one) for one in covered],
+                )
             said, newest = (people, due or same.newest.due, note or same.newest.note), same.newest
             if (set(people), *said[1:]) == (set(newest.people), newest.due, newest.note):
                 return newest.record.id, same.name, []
@@ -250,7 +260,7 @@ class SignOffs:
             mark, name, ended = await self._read(ref, plan)
             written = await self._write(ref, PLEASE_READ, mark)
             for one in ended:
-                await self._write(ref, REQUEST_ENDED, _ending(one))
+                await self._write(ref, REQUEST_ENDED, one)
         return await self._with_people(written, name or parse_cid(written.id), ())
 
     async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
@@ -288,7 +298,9 @@ class SignOffs:
     async def end(self, ref: str, choice: RequestChoice) -> SignOffWritten:
         """End a read request. Its signatures are kept."""
         async with self._writing:
-            mark = await self._read(ref, lambda ledger: _ending(_open_request(ledger, choice.request)))
+            mark = await self._read(
+                ref, lambda ledger: _ending(ledger, _open_request(ledger, choice.request))
+            )
             return await self._write(ref, REQUEST_ENDED, mark)
 
     async def _read(self, ref: str, work: Callable[[Ledger], _T]) -> _T:
@@ -309,17 +321,16 @@ class SignOffs:
             base = getattr(held_versions(ledger.db, [mark])[0].record.body, "base", ())
             return SignOffWritten(cid_text(mark), item, title, kind, ledger.text(base), unchanged=True)
 
-        written, state = await self._read(ref, lambda ledger: (told(ledger), ledger.state))
+        written = await self._read(ref, told)
         if not isinstance(mark, _Mark):
             return written
-        view = self._publisher.people
-        record, _ = await self._publisher.write_record(
-            "comment",
-            Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark),
-            audience=state.circle,
-            item=state.item,
-            extra=mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {}),
+        view, state = self._publisher.people, mark.state
+        body = Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark)
+        extra = mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {})
+        draft = RecordDraft(
+            "comment", state.circle, state.item, (), extra, body=body, premises=[goes_on(state)]
         )
+        [(record, _)] = await self._publisher.commit([replace(draft, needs_admin=mark.mark == APPROVED)])
         return replace(written, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
 
     async def _with_people(
@@ -463,8 +474,8 @@ def _naming(request: Request) -> dict[str, Value]:
     return {"request": CidLink(request.name), "asker": request.first.asker}
 
 
-def _ending(request: Request) -> _Mark:
-    return _Mark(REQUEST_ENDED, request.first.base, WORDS[REQUEST_ENDED], _naming(request))
+def _ending(ledger: Ledger, request: Request) -> _Mark:
+    return _Mark(ledger.state, REQUEST_ENDED, request.first.base, WORDS[REQUEST_ENDED], _naming(request))
 
 
 def _asking(
@@ -479,4 +490,6 @@ def _asking(
     names = "".join(f" @{' '.join(ledger.public_name(one).split())[:32]}" for one in people)
     text = f"{WORDS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
     fields: dict[str, Value] = {"due": due} if due else {}
-    return _Mark(PLEASE_READ, base, text, fields | (_naming(repeats) if repeats else {}), people)
+    return _Mark(
+        ledger.state, PLEASE_READ, base, text, fields | (_naming(repeats) if repeats else {}), people
+    )

@@ -7,20 +7,24 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Iterator
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.control.devices import Duplicate, Duplicates, DuplicatesRequest
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Item, Record, Retraction
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.library.publishing.gate import retraction_draft
+from pknd.library.publishing.premises import Premise, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.returned_items import has_content
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, all_sources, put_sources
 
 
@@ -31,6 +35,7 @@ class _Pair:
     source: Source
     here: Record
     twin: Record
+    premises: tuple[Premise, ...]
 
 
 class DuplicateItems:
@@ -70,14 +75,11 @@ class DuplicateItems:
         )
 
     async def _retract(self, pair: _Pair) -> None:
-        await self._publisher.write_record(
-            "retraction",
-            Retraction(),
-            audience=pair.here.audience,
-            item=pair.source.item,
-            along=lambda db: put_sources(
-                db, [replace(pair.source, item=pair.twin.item_id, record=pair.twin.id)]
-            ),
+        twin = partial(
+            put_sources, sources=[replace(pair.source, item=pair.twin.item_id, record=pair.twin.id)]
+        )
+        await self._publisher.commit(
+            [retraction_draft(pair.here.audience, pair.source.item, *pair.premises, along=twin)]
         )
 
     def _alike(self, db: sqlite3.Connection) -> Iterator[_Pair]:
@@ -90,7 +92,9 @@ class DuplicateItems:
             others[_summary(record := decoded(block))].append(record)
         for source in reversed(all_sources(db)):
             if (held := get(db, source.record)) is not None:
-                yield from (_Pair(source, held.record, twin) for twin in others[_summary(held.record)])
+                for twin in others[_summary(held.record)]:
+                    heads = (same_heads(state_of(db, item)) for item in (source.item, twin.item_id))
+                    yield _Pair(source, held.record, twin, (*heads, same_remarks(db, source.item)))
 
 
 def _summary(record: Record) -> object:

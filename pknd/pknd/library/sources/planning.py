@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import field, replace
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
@@ -18,6 +19,7 @@ from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
+from pknd.library.publishing.premises import Premise, goes_on, same_heads, same_source
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.carry_over import carried
@@ -107,6 +109,7 @@ class Plan:
     is_fixed: bool = False  # only a change of the file may make a version, not its links or its kind
     is_erased: bool = False  # the file may have words that an admin erased
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
+    premises: tuple[Premise, ...] = ()
 
     @property
     def moved_from(self) -> Path | None:
@@ -126,28 +129,33 @@ def plan_file(
     file: SourceFile,
     readers: Readers,
     source: Source | None,
+    noted: Source | None,
     people: PeopleView,
     *,
     traces: bool = False,
 ) -> Plan:
     """Decide how to publish a file: as a new item, as a new version, or not at all.
 
+    `noted` is what the store had for the file's path when `source` was found.
+
     Raises:
         DomainError: the requested audience does not exist.
     """
     current = None if source is None else current_version(db, source.item)
+    premise = same_source(file.path, source, noted)
     if source is None or current is None:
-        return Plan(file, *readers.audience(None), source)
+        return Plan(file, *readers.audience(None), source, premises=(premise,))
     state, was = state_of(db, source.item), current.record.audience or PUBLIC
     audience, why = readers.audience(was)
+    plan = partial(Plan, premises=(premise, goes_on(state)))
     if state.ended:
         # Nothing can follow the placeholder, so only a new item could have the file.
         if source.digest == file.digest and audience == was:
-            return Plan(file, was, why, source, current.record.id, is_same=True, is_fixed=True, caution=ENDED)
-        return Plan(file, audience, why, is_erased=audience != PRIVATE)
+            return plan(file, was, why, source, current.record.id, is_same=True, is_fixed=True, caution=ENDED)
+        return plan(file, audience, why, is_erased=audience != PRIVATE)
     is_erased = audience != PRIVATE and may_have_erased_words(db, files, state, source)
     if audience != was:
-        return Plan(file, audience, why, source, left=was, is_erased=is_erased)
+        return plan(file, audience, why, source, left=was, is_erased=is_erased)
     is_locked = state.circle in people.circles and not may_edit(state, people)
     is_fixed = is_locked or is_erased or state.is_trashed
     came = current if current.record.id == source.record else get(db, source.record)
@@ -162,8 +170,8 @@ def plan_file(
     if is_locked and not same and not only_reads(people, state.circle):
         owner = people.name(state.begun_by or people.me)[0]
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
-        return Plan(file, audience, why, is_erased=is_erased, caution=caution)
-    return Plan(
+        return plan(file, audience, why, is_erased=is_erased, caution=caution)
+    return plan(
         file,
         audience,
         why,
@@ -228,7 +236,9 @@ def next_version(
 ) -> tuple[Draft, str | None]:
     """Draft the next version of a file's item. Also return any warning for the user."""
     # The draft's links are resolved later.
-    draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
+    draft = Draft(
+        captured, plan.audience, source=plan.file, moved_from=plan.moved_from, premises=plan.premises
+    )
     if (source := plan.source) is None or (current := current_version(db, source.item)) is None:
         return draft, None
     item, state = source.item, state_of(db, source.item)
@@ -258,7 +268,8 @@ def next_version(
     if state.kind and (captured.kind == newest.kind or not governs(state, people)):
         captured = replace(captured, kind=ItemKind(state.kind))
     draft = replace(
-        draft_next(current.record, captured, ()),
+        draft_next(state, current.record, captured, ()),
+        premises=plan.premises,
         source=plan.file,
         moved_from=plan.moved_from,
         source_hash=lasting_source_hash(db, state, came, captured.name),
@@ -347,7 +358,8 @@ def with_links(
         dated=record.dated,
     )
     return replace(
-        draft_next(record, same, replaced_with(db, [record.id])),
+        draft_next(state, record, same, replaced_with(db, [record.id])),
+        premises=(*plan.premises, same_heads(state)),
         cleaned=level_of_file(db, state),
         source=plan.file,
         targets=links,

@@ -48,7 +48,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.source_files import Source, SourceFile
+from pknd.storage.store.sources.source_files import Source, SourceFile, source_at
 from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.storage.store.store import Store
 
@@ -127,10 +127,10 @@ def prepare(
     *,
     default: str,
     is_attached: bool = False,
-) -> Unchanged | tuple[ToWrite, Made | None]:
+) -> Unchanged | tuple[ToWrite, Made]:
     """Turn a publish request into (draft, signed version), without storing anything. This call blocks.
 
-    The signed version is None if the audience has no encryption key yet. `default` is the default audience.
+    `default` is the default audience.
     """
     given = replace(
         _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
@@ -152,15 +152,9 @@ def prepare(
             raise DomainError(ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward`")
         planned = replace(planned, draft=replace(planned.draft, onward=True))
     planned = replace(planned, draft=with_source_hash(planned.draft))
-    audience, epochs = planned.draft.audience, {}
     if not request.secret:
-        check_secret(request.path, request.text, audience)
-    if audience != PUBLIC:
-        epoch = store.read_now(lambda db: publisher.known_epoch(db, audience))
-        if epoch is None:
-            return planned, None  # The audience has no encryption key yet, so the caller must sign.
-        epochs[audience] = epoch
-    [made] = publisher.make_all([planned.draft], epochs)
+        check_secret(request.path, request.text, planned.draft.audience)
+    [made] = publisher.make_all([planned.draft])
     return planned, made
 
 
@@ -199,7 +193,9 @@ def plan(
     source, returned = source_of(db, file), ReturnedItems(db, me)
     source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
     readers = Readers(default, request.audience, captured.audience, widen=True)
-    planned = plan_file(db, files, file, readers, source, people, traces=request.keep_metadata)
+    planned = plan_file(
+        db, files, file, readers, source, source_at(db, file.path), people, traces=request.keep_metadata
+    )
     if planned.before is None:
         check(planned.left or SavedFiles(db).limit(db, alone, source) or PUBLIC, planned.audience)
     newest = None if planned.before is None else get(db, planned.before)
@@ -271,8 +267,9 @@ def _bookmark_again(
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     captured = with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request)
-    replaces = replaced_with(db, [record.id, *state_of(db, record.item_id).wording.merged])
-    draft = draft_next(record, captured, replaces, has_new_text=is_new)
+    state = state_of(db, record.item_id)
+    replaces = replaced_with(db, [record.id, *state.wording.merged])
+    draft = draft_next(state, record, captured, replaces, has_new_text=is_new)
     return ToWrite(replace(draft, expires=None, web_page_text=web_page.text), tuple(notes))
 
 

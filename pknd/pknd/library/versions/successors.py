@@ -47,13 +47,6 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
     return sorted(found, key=lambda one: (one.record.time, one.record.id), reverse=True)
 
 
-def check_not_erased(db: sqlite3.Connection, edited: Record) -> None:
-    """Refuse an edit that an erasure of words has overtaken. As a late one, it would lack its start."""
-    if get(db, edited.id) is None and state_of(db, edited.item_id).cleaned:
-        problem = "words of it were erased while you wrote, so nothing was saved"
-        raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, "edit it again")
-
-
 def kind_after(state: ItemState, edited: Record) -> ItemKind:
     """Decide the kind (note, page, ...) of the version that results from editing the version `edited`.
 

@@ -15,7 +15,7 @@ from pkn_protocol.pages.rights import Rights
 from pkn_protocol.pages.state import PAGE
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - with the key of its change
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.departures import KIND, DeparturePart, departure_fields, departure_part, listed_from
 from pkn_protocol.records.drops import KIND as DROP

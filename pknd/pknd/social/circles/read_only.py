@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.former_members import WRITING_KINDS, is_held_item
-from pknd.storage.store.store import Store
 
 
 def only_reads(view: PeopleView, audience: str | None) -> bool:
@@ -26,15 +23,3 @@ def check_writer(view: PeopleView, audience: str | None) -> None:
             f"you are a reader in {audience_label(view, audience)}, so you cannot add or change pages there",
             f"comment or suggest a change, or ask {admins} to make you a writer",
         )
-
-
-def check_may_sign(store: Store, view: PeopleView, kind: str, audience: str | None, item: Cid | None) -> None:
-    """Raise DomainError if the user is only a reader in the circle `audience`, and `kind` needs a writer.
-
-    `kind` is the kind of a new record about `item`. The other members would hide such a record.
-    A reader may still retract a remark. This call blocks.
-    """
-    if kind not in WRITING_KINDS or not only_reads(view, audience):
-        return
-    if kind != "retraction" or store.read_now(lambda db: is_held_item(db, item)):
-        check_writer(view, audience)

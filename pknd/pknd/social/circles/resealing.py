@@ -8,7 +8,7 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.circles import seal_record
+from pkn_protocol.records.circles import seal_record  # noqa: TID251 - for records that are stored
 from pkn_protocol.records.model import Record
 from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_upkeep import may_act

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import CidLink, Value
-from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - with the original's keys
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN

@@ -25,7 +25,7 @@ from pknd.storage.store.settings import NAMED_IN_PAGE
 class RecordWriter(Protocol):
     """The part of the publisher that profiles and vouches need."""
 
-    async def write_record(
+    async def write_public(
         self,
         kind: str,
         body: Body,
@@ -74,7 +74,7 @@ class Identity:
         if isinstance(known, Profile) and known.name == name:
             return
         replaces = () if held is None else (held.record.id,)
-        await self._publisher.write_record("profile", Profile(name, description), replaces=replaces)
+        await self._publisher.write_public("profile", Profile(name, description), replaces=replaces)
 
     async def recovery_words(self) -> str:
         seed = await asyncio.to_thread(read_author_seed, self._folder)

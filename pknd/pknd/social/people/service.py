@@ -250,7 +250,7 @@ class People:
         me = self._env.keys.author
         before = await self._env.store.read(lambda db: current_vouch(db, me, author))
         if self._publisher is not None:
-            await self._publisher.write_record(
+            await self._publisher.write_public(
                 "vouch", Vouch(author, not withdraw), replaces=() if before is None else (before,)
             )
         await self.refresh()
@@ -267,7 +267,7 @@ class People:
             return False
         before = await self._env.store.read(lambda db: current_vouch(db, me, author))
         replaces = () if before is None else (before,)
-        await self._publisher.write_record("vouch", Vouch(author, False), replaces=replaces, along=work)
+        await self._publisher.write_public("vouch", Vouch(author, False), replaces=replaces, along=work)
         return True
 
     async def admit_members(self, circle: str = TRUSTED) -> None:

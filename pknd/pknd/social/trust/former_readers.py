@@ -1,4 +1,4 @@
-"""Lookup of the people who could once read an item, and retractions that they can still decrypt."""
+"""Lookup of the people who could once read an item, and of the keys that they still have."""
 
 from __future__ import annotations
 
@@ -6,40 +6,26 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Collection
 
-from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.circles import only_member, seal_record
+from pkn_protocol.records.circles import EpochKey, only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.social.trust.own_circles import PRIVATE, TRUSTED, granted_devices
 from pknd.social.trust.view import PeopleView
-from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import DELETING_KINDS
-from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters
 from pknd.storage.store.social.people import author_of
 from pknd.storage.store.social.teams import known_circle, teams
 
 
-def ingest_own(
-    db: sqlite3.Connection, env: Environment, record: Record, wire: Record, *, near: Collection[AuthorId]
-) -> tuple[Outcome, list[Record]]:
-    """Store one of the user's records, and return the outcome and the records to send.
-
-    `wire` is the record as sent, usually encrypted. A retraction is also encrypted with older keys.
-    """
-    inner, now = None if wire is record else record, env.now()
-    copies = []
-    if record.kind in DELETING_KINDS and record.audience not in (None, PRIVATE):
-        for tag in sorted(_scopes(db, record.item_id, record.audience).keys() - {scope_of(wire)}):
-            epoch = epoch_of(db, tag)
-            if epoch is not None and (epoch.author == record.author or name_in(epoch.circle) is not None):
-                nonce = env.random_bytes(NONCE_BYTES)
-                copies.append(seal_record(record, epoch=epoch.key, key=env.keys.device_key, nonce=nonce))
-    outcome = ingest(db, wire, now=now, inner=inner, near=near)
-    added = [one for one in copies if ingest(db, one, now=now, inner=record).status is Status.ADDED]
-    return outcome, [wire, *added]
+def earlier_keys(db: sqlite3.Connection, record: Record, *, but: bytes) -> list[EpochKey]:
+    """List the keys under which former readers got what `record` deletes, except the one with this tag."""
+    if record.audience in (None, PRIVATE):
+        return []
+    epochs = (
+        epoch_of(db, tag) for tag in sorted(_scopes(db, record.item_id, record.audience).keys() - {but})
+    )
+    return [one.key for one in epochs if one and (one.author == record.author or name_in(one.circle))]
 
 
 def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:

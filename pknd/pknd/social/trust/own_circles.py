@@ -65,7 +65,7 @@ def write_grants(
         known = epochs_of(db, env.keys.author, circle)
     if circle == TRUSTED:
         # The caller's list may be a moment older than the store.
-        members = set(members) - {author for author, one in opinions(db).items() if one.trust != TRUSTED}
+        members = set(members) & {author for author, one in opinions(db).items() if one.trust == TRUSTED}
     earlier = [epoch.key for epoch in known[1:]]
     extra: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
     return sign_grants(db, env, known[0].key, members, earlier=earlier, extra=extra)

@@ -96,7 +96,9 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             and _is_untouched(db, last)
             and (base := get(db, last.record))
         ):
-            draft = draft_next(base.record, one.captured, replaced_with(db, [last.record]))
+            draft = draft_next(
+                state_of(db, last.item), base.record, one.captured, replaced_with(db, [last.record])
+            )
             draft = replace(draft, expires=None if last.expires is None else stored.expires)
         else:
             continue
@@ -188,9 +190,10 @@ def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Dr
     if held is None or not isinstance(item := held.record.body, Item) or held.record.expires is None:
         return None
     with suppress(LookupError, ValueError):
-        replaces = replaced_with(db, {held.record.id, *state_of(db, entry.item).heads})
+        state = state_of(db, entry.item)
+        replaces = replaced_with(db, {held.record.id, *state.heads})
         captured = _captured_again(db, files, held, item)
-        return replace(draft_next(held.record, captured, replaces, has_new_text=False), expires=None)
+        return replace(draft_next(state, held.record, captured, replaces, has_new_text=False), expires=None)
     return None
 
 

@@ -20,8 +20,7 @@ from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.publishing.publisher import Made, Publisher
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.library.publishing.publisher import Publisher
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -155,10 +154,8 @@ class Refresher:
         """Write the entries of a feed that are new or have changed."""
         now, keep = self._env.now(), self._keep_ms
         plan = await self._env.store.read(lambda db: plan_entries(db, feed, facts, now=now, keep=keep))
-        epoch = await self._publisher.epoch(PRIVATE)
-        drafts = [one.draft for one in plan.write]
-        made = await asyncio.to_thread(self._publisher.make_all, drafts, {PRIVATE: epoch})
-        await self._publisher.write(made, along=remember(plan, made, feed.number, now=now))
+        made = await self._publisher.sign([one.draft for one in plan.write])
+        await self._publisher.commit(made, along=remember(plan, made, feed.number, now=now))
         return plan
 
     async def _look(self, feed: StoredFeed) -> Looked:
@@ -237,13 +234,10 @@ class Refresher:
     async def _keep(self, entry: StoredEntry) -> None:
         store = self._env.store
         draft = await store.read(lambda db: kept_on(db, store.files, entry))
-        made: list[Made] = []
-        if draft is not None:
-            epoch = await self._publisher.epoch(PRIVATE)
-            made = await asyncio.to_thread(self._publisher.make_all, [draft], {PRIVATE: epoch})
+        made = await self._publisher.sign([] if draft is None else [draft])
         record = made[0].record.id if made else entry.record
         kept = replace(entry, record=record, expires=None)
-        await self._publisher.write(made, along=lambda db: put_entries(db, [kept]))
+        await self._publisher.commit(made, along=lambda db: put_entries(db, [kept]))
 
 
 def _note_look(db: sqlite3.Connection, looked: Looked) -> None:

@@ -7,6 +7,7 @@ is stored.
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections import deque
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from dataclasses import field, replace
@@ -16,7 +17,6 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
-from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
@@ -29,7 +29,7 @@ from pknd.library.publishing.drafts import wording_of
 from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import Plan, next_version
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import begin_import, note_imported
@@ -105,8 +105,7 @@ class BatchWriter:
                 drafted = following
                 if at < len(batches):
                     following = await asyncio.to_thread(self._draft, batches[at])
-                epochs = await self._epochs(batch)
-                made = await asyncio.to_thread(self._sign, drafted, epochs)
+                made = await asyncio.to_thread(self._sign, drafted)
                 if writing is not None:
                     await writing
                     yield Progress(len(done.stored), len(plans), shown(plans[batch[0]].file.path))
@@ -130,19 +129,6 @@ class BatchWriter:
             if writing is not None:
                 # What was handed over is finished, also when nobody listens any more.
                 await asyncio.gather(writing, return_exceptions=True)
-
-    async def _epochs(self, batch: Sequence[int]) -> dict[str, EpochKey]:
-        """Get the keys of a batch. If an audience has none, only its files fail."""
-        epochs, plans = {}, self._plans
-        for name in {plans[number].audience for number in batch} - {PUBLIC}:
-            try:
-                epochs[name] = await self._publisher.epoch(name)
-            except DomainError as error:
-                if error.code != ErrorCode.CONFLICT:
-                    raise
-                for number in (one for one in batch if plans[one].audience == name):
-                    self.done.failed[number] = failure(plans[number].file.path, error)
-        return epochs
 
     def _batches(self) -> list[list[int]]:
         files = self._survey.files
@@ -187,13 +173,11 @@ class BatchWriter:
         analysed = self._pool.analyse(wordings)
         return _Drafted(captured, drafts, analysed)
 
-    def _sign(self, batch: _Drafted, epochs: Mapping[str, EpochKey]) -> dict[int, Made]:
+    def _sign(self, batch: _Drafted) -> dict[int, Made]:
         """Sign a batch; blocking."""
         survey, done = self._survey, self.done
         made: dict[int, Made] = {}
         for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
-            if draft.audience not in (PUBLIC, *epochs):
-                continue
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
@@ -217,7 +201,7 @@ class BatchWriter:
             ):
                 draft = replace(draft, is_attached=True)
             try:
-                one = self._publisher.make(draft, analysed, epochs.get(draft.audience))
+                one = self._publisher.make(draft, analysed)
             except DomainError as error:
                 done.failed[number] = failure(path, error)
                 continue
@@ -241,9 +225,19 @@ class BatchWriter:
         """Store a batch, and note its new items as those of this import."""
         if not made:
             return
-        new = [one.record.item_id for one in made.values() if one.draft.item is None]
-        along = None if self._run is None else partial(note_imported, number=self._run, items=new)
-        await self._publisher.write(list(made.values()), along=along)
+
+        def refused(version: Made, error: DomainError) -> None:
+            number = next(number for number, one in made.items() if one is version)
+            self.done.failed[number] = failure(self._plans[number].file.path, error)
+            del made[number]
+
+        def along(db: sqlite3.Connection) -> None:
+            if self._run is not None:
+                note_imported(
+                    db, self._run, [one.record.id for one in made.values() if one.draft.item is None]
+                )
+
+        await self._publisher.commit(list(made.values()), along=along, refused=refused)
         self.done.stored.update(made)
         if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
             forked = await self._env.store.read(

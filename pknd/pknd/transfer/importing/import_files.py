@@ -340,7 +340,7 @@ class Importer:
         def add(db: sqlite3.Connection, one: Surveyed) -> Plan:
             traces = request.keep_metadata and survey.path(one.number) == one.file.path
             plan = plan_file(
-                db, self._env.store.files, one.file, one.readers, one.source, people, traces=traces
+                db, self._env.store.files, one.file, one.readers, one.source, one.noted, people, traces=traces
             )
             # A follower does not open again what the user has closed.
             if request.pages and not (survey.keeps and plan.before is not None):

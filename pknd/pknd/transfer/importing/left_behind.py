@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.copies import body_of, loses_readers, notice_draft
+from pknd.library.publishing.premises import replanning
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan
@@ -59,14 +60,21 @@ async def leave_notices(
     store: Store, publisher: Publisher, replaced: list[tuple[Plan, Held]]
 ) -> AsyncGenerator[Progress, None]:
     """End the earlier items of files whose new items are stored."""
-    for at in range(0, len(replaced), BATCH):
+
+    async def write(at: int) -> None:
         await publisher.publish(await store.read(partial(_notices, replaced=replaced[at : at + BATCH])))
+
+    for at in range(0, len(replaced), BATCH):
+        await replanning(partial(write, at))
         yield Progress(at, len(replaced), "earlier pages")
 
 
 def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[Draft]:
     return [
-        notice_draft(db, [old], new.item) for plan, old in replaced if (new := source_at(db, plan.file.path))
+        notice_draft(db, [old], new.item)
+        for plan, old in replaced
+        if (new := source_at(db, plan.file.path))
+        and state_of(db, old.record.item_id).heads == (old.record.id,)
     ]
 
 

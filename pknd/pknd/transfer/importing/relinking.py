@@ -162,7 +162,7 @@ def _drafts(
 
 def _plan(db: sqlite3.Connection, files: BlockFiles, one: Surveyed, people: PeopleView) -> Plan | None:
     source = source_at(db, one.file.path)
-    return None if source is None else plan_file(db, files, one.file, one.readers, source, people)
+    return None if source is None else plan_file(db, files, one.file, one.readers, source, None, people)
 
 
 def _captured(survey: Survey, number: int) -> Captured | None:

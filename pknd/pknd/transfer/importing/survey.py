@@ -85,6 +85,7 @@ class Surveyed:
     size: int
     readers: Readers
     source: Source | None = None
+    noted: Source | None = None  # as in `plan_file`
     before: str | None = None
     links: tuple[int | Cid, ...] = ()
     targets: tuple[tuple[str, int | Cid | None], ...] = ()
@@ -175,7 +176,8 @@ class Survey:
             # Nor is a file of a team's export, whose twin stays with the old team.
             is_teams = path in self.teams.listed
             has_past = not (is_uploaded(place) or is_teams)
-            source = source_at(db, place) if is_teams else None
+            noted = source_at(db, place) if known else None
+            source = noted if is_teams else None
             if known and has_past:
                 source = self._renamed(db, place) or source_of(db, file, self._taken)
             if source is not None and source.digest != file.digest:
@@ -200,6 +202,7 @@ class Survey:
                 captured.size,
                 self._readers_of(db, captured, source, path),
                 source,
+                noted,
                 notes=notes_on(captured),
             )
             if source is None and self.retracted is not None:

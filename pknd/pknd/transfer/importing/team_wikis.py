@@ -25,6 +25,8 @@ from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamI
 from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import Filing
+from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.remarks.quotes import in_record
@@ -101,7 +103,7 @@ async def _write_comments(
     # The page may be the exported one itself, or a colleague may have imported the same export.
     written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
     texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
-    write = partial(publisher.write_record, "comment", audience=state.audience, item=state.item)
+    draft = partial(RecordDraft, "comment", state.audience, state.item, premises=[goes_on(state)])
     problems, resolved = [], []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
@@ -110,14 +112,14 @@ async def _write_comments(
             if comment.id in written or body.text in texts:
                 written[comment.id] = written.get(comment.id) or texts[body.text]
             elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
-                record, _ = await write(body, along=partial(key.put, value=True))
+                [(record, _)] = await publisher.commit([draft(body=body, along=partial(key.put, value=True))])
                 written[comment.id] = record.id
                 resolved += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.
         except DomainError as error:
             problems.append(f"a comment by {comment.author} was not imported: {error.message}")
     for first in resolved:
-        await write(Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED))
+        await publisher.commit([draft(body=Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED))])
     return problems
 
 

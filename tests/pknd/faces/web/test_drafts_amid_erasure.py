@@ -122,12 +122,12 @@ async def test_an_erasure_between_signing_and_storing_refuses_the_edit(tmp_path)
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
         item, publisher = await page_with_secret(ada), ben.daemon.library.items._publisher
 
-        async def overtaken(*made, real=publisher.write, **more):
+        async def overtaken(*made, real=publisher.commit, **more):
             await erase(ada, "hunter22")
             await settle()
             await real(*made, **more)
 
-        with patch.object(publisher, "write", overtaken):
+        with patch.object(publisher, "commit", overtaken):
             form = await write(browser, item, text=TYPED)
         await settle(20)
         assert not on_disk(ada, b"hunter22")

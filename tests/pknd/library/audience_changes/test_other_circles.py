@@ -32,6 +32,7 @@ from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
 from tests.support.authoring import TEXT, friends, reads, refused, seen, text_of
 from tests.support.folders import write as write_files
+from tests.support.forging import interrupt_move
 from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -81,17 +82,8 @@ async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Pat
             and "oven" in plan
         )
 
-        erasing = ann.library.items.erasing
-        erase = erasing.item
         for survivor in (file, old):
-
-            async def until(item: bytes, survivor: str = survivor) -> None:
-                if item == parse_cid(survivor):
-                    raise InterruptedError
-                await erase(parse_cid(file))
-
-            with patch.object(erasing, "item", until), pytest.raises(InterruptedError):
-                await readers.change(old, asked)
+            await interrupt_move(ann, old, asked, before=survivor)
         later = (await text_of(ann, old) or "").replace("warm", "hot")
         await ann.library.items.edit(old, EditRequest(text=later))
         new = await change_audience(ann, old, "board", others=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
@@ -23,6 +22,7 @@ from pknd.library.references import find_item
 from pknd.storage.store.contents.reading import read_whole
 from tests.support.authoring import refused, seen, text_of
 from tests.support.disk import files_with
+from tests.support.forging import interrupt_move
 from tests.support.machines import befriend, meet
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, Member, change, page, wiki
@@ -97,8 +97,7 @@ async def test_signatures_follow_into_a_section_stay_there_and_are_erased_with_t
         await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
         await ben.daemon.library.remarks.comment(item, CommentRequest("Even on Mondays?"))
         await sign(ann, item)
-        with patch.object(library.items.erasing, "item", side_effect=OSError), pytest.raises(OSError):
-            await library.readers.change(item, MOVE)
+        await interrupt_move(ann.daemon, item, MOVE, before=item)
         done = await library.readers.change(item, MOVE)
         assert done.losses == Losses(1, comments=1, signatures=1, approvals=1, requests=1)
         assert "the section gets a copy of 1 comment, 1 signature and 1 approval" in done.plan[1]

@@ -16,6 +16,7 @@ from pkn_protocol.records.model import Item, Unknown
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.disk import files_with
+from tests.support.forging import write_record
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.settling import settle
@@ -87,8 +88,8 @@ async def test_nobody_drops_or_takes_over_the_note_of_another(tmp_path: Path) ->
         last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
         await ann.library.items.old_versions.drop(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
-        await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
-        await ben.library.publisher.write_record("note", Item("Mine"), item=item, replaces=(head,))
+        await write_record(ben, "drop", Unknown(), item=item, replaces=(item, head))
+        await write_record(ben, "note", Item("Mine"), item=item, replaces=(head,))
         await holds(ann, first.id, versions=2)
         assert (await seen(ann, first.id)).heads == (last.id,)
 
@@ -101,8 +102,8 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
         last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
         await ann.library.items.old_versions.drop(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
-        await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
-        await ben.library.publisher.write_record("page", Item("Mine"), item=item, replaces=(head,))
+        await write_record(ben, "drop", Unknown(), item=item, replaces=(item, head))
+        await write_record(ben, "page", Item("Mine"), item=item, replaces=(head,))
         await befriend(ann, ben)
         await join(laptop, desk)
         cy = Inside("Cy", tmp_path)

@@ -31,7 +31,7 @@ async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
     state = store.read_now(lambda db: state_of(db, parse_cid(item)))
     placement = Placement(path=path) if path else Placement(trash=state.heads)
     draft = store.read_now(lambda db: place_draft(db, state, placement))
-    await publisher.write([], records=await publisher.sign([draft]))
+    await publisher.commit([draft])
 
 
 @pytest.mark.slow

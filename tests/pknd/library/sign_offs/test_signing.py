@@ -39,6 +39,7 @@ from pknd.library.publishing.publisher import Draft
 from pknd.social.circles.roles import Roles
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen
+from tests.support.forging import key_of, write_record
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.old_wiki import signed_pages
@@ -128,7 +129,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
             )
             await settle()
         approval = Comment(version, WORDS[APPROVED], base=(version,), mark=APPROVED)
-        await ben.daemon.library.publisher.write_record("comment", approval, audience=audience, item=version)
+        await write_record(ben.daemon, "comment", approval, audience=audience, item=version)
         await settle()
         await circles.remove(CIRCLE, CircleRequest(people=("Ben",), yes=True))
         await settle()
@@ -149,7 +150,7 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
         await ann.daemon.social.circles.add(CIRCLE, guests)
         asked = await library.sign_offs.ask(item, AskRequest())
         [audience], now = library.publisher.people.circles, ann.now()
-        epoch, base = await library.publisher.epoch(audience), tuple(map(parse_cid, asked.text.versions))
+        epoch, base = await key_of(ann.daemon, audience), tuple(map(parse_cid, asked.text.versions))
         for number, (person, desk) in enumerate(keys):
             author = AuthorId(person.public)
             device = Device(DeviceId(desk.public), "Desk", countersign_device(author, desk, now))

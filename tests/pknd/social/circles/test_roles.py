@@ -19,6 +19,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
 from pknd.social.circles.roles import Roles
 from tests.support.authoring import refused, seen, text_of
+from tests.support.forging import write_record
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, befriend, meet, write
@@ -86,8 +87,8 @@ async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes
             await items.edit(own, EditRequest(folder="it"))
             await items.retract(fax, trash=True)
             [audience] = dario.daemon.social.people.view.circles
-            await dario.daemon.library.publisher.write_record(
-                "retraction", Retraction(), audience=audience, item=parse_cid(own)
+            await write_record(
+                dario.daemon, "retraction", Retraction(), audience=audience, item=parse_cid(own)
             )
         await settle()
 

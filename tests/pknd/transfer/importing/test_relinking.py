@@ -12,7 +12,6 @@ import pytest
 import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import IMPORT, ImportRequest
-from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
@@ -48,10 +47,10 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         (folder / f"{pair}.md").write_text(f"# {pair}\n\nsee [it](later.md)", encoding="utf-8")
     make = Publisher.make
 
-    def refusing(self: Publisher, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
+    def refusing(self: Publisher, draft: Draft, analysed: Analysed) -> Made:
         if draft.item is not None and draft.captured.title.startswith("bad"):
             raise DomainError("not-captured", "this cannot be published")
-        return make(self, draft, analysed, epoch)
+        return make(self, draft, analysed)
 
     monkeypatch.setattr(Publisher, "make", refusing)
     ann = Inside("Ann", tmp_path)

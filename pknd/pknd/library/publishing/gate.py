@@ -1,0 +1,222 @@
+"""The gate through which the user's records enter the store.
+
+It reads roles and keys inside the storing transaction, so no record gets a key that was retired before.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import field, replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import BadEncoding, Value
+from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - the gate itself
+from pkn_protocol.records.codec import RecordError, sign_record
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import Insertion, hidden_fields
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.library.publishing.next_version import time_after
+from pknd.library.publishing.premises import Premise
+from pknd.library.versions.editors import check_may_edit
+from pknd.social.circles.membership import stored_membership, writing_key
+from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.section_checks import check_not_waiting
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.trust.former_readers import earlier_keys
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, current_epoch
+from pknd.social.trust.view import PeopleView, is_in
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.former_members import WRITING_KINDS, is_held_item
+from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
+from pknd.storage.store.records.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.social.teams import known_circle
+
+Along = Callable[[sqlite3.Connection], object]
+"""Further changes of the database, in the transaction that stores some records."""
+
+
+@value_class
+class RecordDraft:
+    """Unsigned record without a payload, such as a comment. Its timestamp will be later than `after`."""
+
+    kind: str
+    audience: str | None
+    item: Cid | None = None
+    replaces: tuple[Cid, ...] = ()
+    extra: dict[str, Value] | None = None
+    expires: int | None = None
+    after: int = 0
+    body: Body = field(default_factory=Unknown)
+    hidden: Sequence[Insertion] = ()
+    """The private passages that were cut from its text."""
+    older_keys: bool = False
+    """Whether former readers get it too, under the item's older keys. Such a record must hold no text."""
+    needs_admin: bool = False
+    along: Along | None = None
+    premises: Sequence[Premise] = field(kw_only=True)
+
+
+def retraction_draft(
+    audience: str | None,
+    item: Cid,
+    *premises: Premise,
+    extra: dict[str, Value] | None = None,
+    along: Along | None = None,
+) -> RecordDraft:
+    return RecordDraft(
+        "retraction",
+        audience,
+        item,
+        (),
+        extra,
+        body=Retraction(),
+        older_keys=True,
+        along=along,
+        premises=premises,
+    )
+
+
+def sign_draft(
+    env: Environment, draft: RecordDraft, *, time: int | None = None, dated: int | None = None
+) -> Record:
+    """Sign a record. Raises DomainError if it would be invalid."""
+    try:
+        return sign_record(
+            author=env.keys.author,
+            key=env.keys.device_key,
+            time=time_after(env.now(), [draft.after]) if time is None else time,
+            kind=draft.kind,
+            body=draft.body,
+            audience=None if draft.audience == PUBLIC else draft.audience,
+            item=draft.item,
+            replaces=draft.replaces,
+            dated=dated,
+            expires=draft.expires,
+            extra=draft.extra,
+        )
+    except (RecordError, BadEncoding) as error:
+        problem = f"this cannot be published: {error}"
+        raise DomainError(ErrorCode.NOT_CAPTURED, problem, "shorten or change it") from error
+
+
+class Gate:
+    """The checks and keys of one transaction. Admit all its records before storing the first."""
+
+    def __init__(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> None:
+        self._db, self._env, self._view = db, env, view
+        self._views: dict[str, PeopleView] = {}
+        self._keys: dict[str, EpochKey] = {}
+        self.travelling: list[Record] = []
+        """The records to announce after the commit."""
+        self.has_changed_team = False
+        # An earlier write may share the transaction.
+        refresh_stale(db, view.near)
+
+    def admit(self, record: Record, premises: Iterable[Premise], *, needs_admin: bool = False) -> None:
+        """Raise DomainError unless a record's premises hold, and the user's role allows it."""
+        db, audience, is_retraction = self._db, record.audience or PUBLIC, record.kind == "retraction"
+        for check in premises:
+            check(db)
+        if name_in(audience) is None:
+            return
+        view = self._stored_view(audience)
+        # A reader may still retract a remark, and a former member all that they wrote.
+        if audience not in view.circles and not is_retraction:
+            raise _not_a_member(audience)
+        if record.kind in WRITING_KINDS and (not is_retraction or is_held_item(db, record.item)):
+            check_writer(view, audience)
+        if needs_admin and view.me not in view.circles[audience].admins:
+            raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
+        if record.is_item and record.item is not None:
+            check_may_edit(state_of(db, record.item), view)
+        self._key(audience)
+
+    def seal(self, record: Record) -> Record:
+        """Return a record as peers get it. Unless it is public, it is sealed with its audience's key."""
+        wire = record if record.audience is None else self._sealed(record, self._key(record.audience))
+        self.travelling.append(wire)
+        return wire
+
+    def store(self, record: Record, *, older_keys: bool = False) -> Outcome:
+        """Seal and store a record that has no payload."""
+        db, now, wire = self._db, self._env.now(), self.seal(record)
+        keys = earlier_keys(db, record, but=scope_of(wire)) if older_keys else []
+        outcome = ingest(db, wire, now=now, inner=None if wire is record else record, near=self._view.near)
+        for copy in (self._sealed(record, key) for key in keys):
+            if ingest(db, copy, now=now, inner=record).status is Status.ADDED:
+                self.travelling.append(copy)
+        return outcome
+
+    def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
+        """Store the private comments that were cut from a text, for the user's devices alone."""
+        for fields in hidden_fields(text.id, passages) if passages else ():
+            draft = RecordDraft(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, premises=())
+            expect_added(self.store(sign_draft(self._env, draft)), text)
+            self.travelling.insert(0, self.travelling.pop())  # The other devices need it before the text.
+
+    def _sealed(self, record: Record, key: EpochKey) -> Record:
+        nonce = self._env.random_bytes(NONCE_BYTES)
+        return seal_record(record, epoch=key, key=self._env.keys.device_key, nonce=nonce)
+
+    def _stored_view(self, audience: str) -> PeopleView:
+        """Bring one circle of the view up to the store, which learns of a removal or a new role first."""
+        if audience not in self._views:
+            db, view, circles = self._db, self._view, dict(self._view.circles)
+            circle = known_circle(db, audience) if circles.pop(audience, None) else None
+            if circle is not None and view.me in circle.people and is_in(db, view.me, circle):
+                circles[audience] = circle
+            self._views[audience] = replace(view, circles=circles)
+        return self._views[audience]
+
+    def _key(self, audience: str) -> EpochKey:
+        """Read an audience's current key, or create it."""
+        if audience not in self._keys:
+            self._keys[audience] = (self._circle_key if name_in(audience) else self._own_key)(audience)
+        return self._keys[audience]
+
+    def _own_key(self, audience: str) -> EpochKey:
+        key, grants = current_epoch(self._db, self._env, audience, self._view.readers(audience))
+        self.travelling += grants if audience != PRIVATE else ()
+        return key
+
+    def _circle_key(self, audience: str) -> EpochKey:
+        db, view = self._db, self._stored_view(audience)
+        if audience not in view.circles:
+            members = stored_membership(db, audience)
+            if members is None or (key := members.last_key(db)) is None:
+                raise _not_a_member(audience)
+        elif (key := writing_key(db, view, audience)) is None:
+            check_not_waiting(db, view, audience)
+            key, self.has_changed_team = TeamWriter(db, self._env, audience).key(), True
+        return key
+
+
+def _not_a_member(audience: str) -> DomainError:
+    problem = f"you are not in the team {name_in(audience)!r}"
+    return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))
+
+
+def expect_added(outcome: Outcome, record: Record) -> None:
+    if outcome.status is Status.RETRACTED:
+        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
+    if outcome.reason == DEVICE_REMOVED:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this computer was removed from your devices",
+            "stop pkn, and start it with --new-key",
+        )
+    if outcome.status not in (Status.ADDED, Status.KNOWN):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
+            "check this computer's clock",
+        )

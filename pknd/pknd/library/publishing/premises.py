@@ -1,0 +1,114 @@
+"""Premises: the facts that a write was planned on, which its transaction checks again.
+
+Make each premise from the snapshot in which the plan was read.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from operator import attrgetter
+from pathlib import Path
+from typing import TypeVar
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.base.errors import DomainError
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.sources.source_files import Source, source_at
+
+T = TypeVar("T")
+
+Premise = Callable[[sqlite3.Connection], None]
+"""Function that raises `Overtaken` if its fact no longer holds."""
+
+_MOST_PLANS = 5
+"""Each further plan needs another write to win the race."""
+
+
+class Overtaken(DomainError):
+    """Error that another write has changed a premise, so that nothing was stored."""
+
+    def __init__(self, cause: str = "it has just changed", hint: str = "look at it, and try again") -> None:
+        super().__init__(ErrorCode.CONFLICT, f"{cause}, so nothing was saved", hint)
+
+
+async def replanning(act: Callable[[], Awaitable[T]]) -> T:
+    """Run an act that plans and commits, again if it is overtaken."""
+    for _ in range(_MOST_PLANS - 1):
+        with suppress(Overtaken):
+            return await act()
+    return await act()
+
+
+def goes_on(state: ItemState, base: Cid | None = None) -> Premise:
+    """Expect that an item has not ended, and that no words of it were erased. It may get other versions.
+
+    `base` is the held version that the plan has read. Its drop can arrive after the new level.
+    """
+    return partial(
+        _check_item, state.item, bool(state.heads), state.ended, (state.level, state.cleaned), base
+    )
+
+
+def same_heads(state: ItemState) -> Premise:
+    """Expect also the same current versions, folder and trash. An act that copies or destroys needs that."""
+
+    def check(db: sqlite3.Connection) -> None:
+        goes_on(state)(db)
+        now, facts = state_of(db, state.item), attrgetter("heads", "late", "position", "trash")
+        if facts(now) != facts(state):
+            raise Overtaken(f"{now.wording.title!r} has just changed")
+
+    return check
+
+
+def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], object]) -> Premise:
+    """Expect that `read` returns what it returns now."""
+    planned = read(db)
+
+    def check(later: sqlite3.Connection) -> None:
+        if read(later) != planned:
+            raise Overtaken
+
+    return check
+
+
+def same_remarks(db: sqlite3.Connection, item: Cid) -> Premise:
+    query = f"SELECT id FROM record WHERE item = ? AND {REMARKS}"  # noqa: S608
+    return same_result(db, lambda db: set(db.execute(query, (item,))))
+
+
+def same_source(path: Path, *known: Source | None) -> Premise:
+    """Expect that a file has no other version than those `known`."""
+    return partial(_check_source, path, tuple(source.record for source in known if source))
+
+
+def _check_source(path: Path, versions: tuple[Cid, ...], db: sqlite3.Connection) -> None:
+    if (source := source_at(db, path)) is not None and source.record not in versions:
+        raise Overtaken("its page has just changed")
+
+
+def _check_item(
+    item: Cid,
+    had_heads: bool,
+    ended: str | None,
+    levels: tuple[int, int],
+    base: Cid | None,
+    db: sqlite3.Connection,
+) -> None:
+    now = state_of(db, item)
+    if now.ended != ended or (had_heads and not now.heads):
+        if (new := new_item_of(db, item)) is None:
+            raise Overtaken("it has just been deleted or moved", "publish your text as a new page or note")
+        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+        raise Overtaken("its readers have just been changed", Notice("see who reads it now", step))
+    if (now.level, now.cleaned) != levels or (now.cleaned and base and get(db, base) is None):
+        raise Overtaken("words of it have just been erased")

@@ -1,0 +1,74 @@
+"""Records and keys that no act of a user gives, for tests of what a changed program could send."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from itertools import takewhile
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import ENDED_MOVED, Body, Record
+from pknd.daemon import Daemon
+from pknd.library.deleting.plans import erase_item
+from pknd.library.publishing.gate import Gate, RecordDraft, expect_added, sign_draft
+from pknd.library.publishing.premises import Premise
+from pknd.library.publishing.publisher import Made
+from pknd.storage.store.records.former_members import DELETING_KINDS
+from pknd.storage.store.records.states import state_of
+
+
+async def key_of(daemon: Daemon, audience: str) -> EpochKey:
+    """Get the key that would seal a daemon's next record."""
+    env, people = daemon.storage.env, daemon.social.people
+    key = await env.store.write(lambda db: Gate(db, env, people.view)._key(audience))
+    await people.circles_changed(())
+    return key
+
+
+async def forge(daemon: Daemon, *drafts: RecordDraft) -> None:
+    """Store and send records, whatever the user's role."""
+    env = daemon.storage.env
+
+    def work(db: sqlite3.Connection) -> list[Record]:
+        gate = Gate(db, env, daemon.social.people.view)
+        for record in (sign_draft(env, draft) for draft in drafts):
+            expect_added(gate.store(record, older_keys=record.kind in DELETING_KINDS), record)
+        return gate.travelling
+
+    daemon.network.announce(await env.store.write(work))
+
+
+async def write_record(
+    daemon: Daemon, kind: str, body: Body, audience: str | None = None, **fields: Any
+) -> None:
+    await forge(daemon, RecordDraft(kind, audience, body=body, premises=(), **fields))
+
+
+async def end_as_moved(daemon: Daemon, item: str) -> None:
+    """Erase an item as an admin's move does, without its copy and its attachments."""
+    store = daemon.storage.env.store
+    plan = await store.read(lambda db: erase_item(db, state_of(db, parse_cid(item))))
+    await daemon.library.items.erasing.write(replace(plan, ended=ENDED_MOVED))
+    await store.erase_traces()
+
+
+async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, before: str) -> None:
+    """Store a move up to the end of the item `before`, as a kill could leave it in releases up to 0.5."""
+    publisher = daemon.library.publisher
+    commit = publisher.commit
+
+    def is_stored(one: Made | RecordDraft) -> bool:
+        return (one.draft if isinstance(one, Made) else one).item != parse_cid(before)
+
+    async def commit_part(records: list[Made | RecordDraft], *_: Premise) -> None:
+        await commit(list(takewhile(is_stored, records)))
+        raise InterruptedError
+
+    with patch.object(publisher, "commit", commit_part), pytest.raises(InterruptedError):
+        await daemon.library.readers.change(item, request)
