@@ -14,6 +14,8 @@ from pknd.formats.capture.omissions import OmissionKind
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
 # first 4 MiB are enough to fill it.
 ANALYSED_TEXT_BYTES = 4 * 1024 * 1024
+# Finding its tags and hidden comments needs several copies of a note in memory.
+WHOLE_NOTE_BYTES = 128 * 1024 * 1024
 # Own files above this stay where they lie and are referenced (DESIGN: own files are not held twice).
 REFERENCE_ABOVE_BYTES = 1024 * 1024
 

@@ -15,7 +15,7 @@ from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.matching import LineMatcher, TooDifferent
-from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.captured import WHOLE_NOTE_BYTES, Captured, CaptureError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.media_types import text_type
 from pknd.formats.capture.files.reading import shown
@@ -39,8 +39,6 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import last_by
 
 _READ_BYTES = 1024 * 1024
-_MOST_BYTES = 128 * 1024 * 1024
-"""Size limit for a file with hidden comments. Removing them needs several copies of the file in memory."""
 
 
 def split(data: bytes, media_type: str | None, *, as_before: bool = False) -> tuple[bytes, list[Insertion]]:
@@ -234,10 +232,10 @@ def _read_if_marked(path: Path) -> bytes:
                     return b""
                 window = window[-3:] + part
             file.seek(0)
-            data = file.read(_MOST_BYTES + 1)
+            data = file.read(WHOLE_NOTE_BYTES + 1)
     except OSError as error:
         raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
-    if len(data) > _MOST_BYTES:
+    if len(data) > WHOLE_NOTE_BYTES:
         raise CaptureError(
             "too-large",
             f"{shown(path)} is too large to take its hidden comments out",

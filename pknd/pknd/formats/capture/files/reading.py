@@ -11,11 +11,12 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote
 
-from pkn_protocol.file_formats import suffix_of
-from pkn_protocol.records.limits import URL_BYTES
+from pkn_protocol.file_formats import suffix_of, text_format
+from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pknd.formats.capture.captured import (
     ANALYSED_TEXT_BYTES,
     REFERENCE_ABOVE_BYTES,
+    WHOLE_NOTE_BYTES,
     Captured,
     CaptureError,
     ItemKind,
@@ -39,7 +40,9 @@ from pknd.formats.capture.notes.export_notes import with_noted_fields
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
+from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, without_comments
 from pknd.formats.capture.syntax.encodings import decode_other
+from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
 
 _SECTION, _KEY = "InternetShortcut", "URL"
@@ -96,14 +99,40 @@ def _capture(path: Path, file: IO[bytes], size: int) -> Captured:
             return replace(document, path=path, size=size)
         data = head + file.read(REFERENCE_ABOVE_BYTES)
         return replace(document, data=data, size=len(data))
-    if is_text(head, whole=whole):
-        rest = b"" if whole else file.read(max(REFERENCE_ABOVE_BYTES, ANALYSED_TEXT_BYTES) - len(head))
-        return capture_text(path, head + rest, size)
-    if size > REFERENCE_ABOVE_BYTES:
-        # A text in another encoding is read on for its links.
-        rest = b"" if _decoded(head) is None else file.read(ANALYSED_TEXT_BYTES - len(head))
-        return _in_place(path, head + rest, size)
-    return _capture_bytes(path, head + (b"" if whole else file.read(REFERENCE_ABOVE_BYTES)))
+    is_utf8 = is_text(head, whole=whole)
+    if size <= REFERENCE_ABOVE_BYTES:
+        data = head + (b"" if whole else file.read(REFERENCE_ABOVE_BYTES))
+        return capture_text(path, data, size) if is_utf8 else _capture_bytes(path, data)
+    if not is_utf8 and _decoded(head) is None:
+        return _in_place(path, head, size)
+    # A note's last line can keep it private, or the picture that it links.
+    kind, fits = text_type(path.name), size <= WHOLE_NOTE_BYTES
+    is_note = kind == MARKDOWN or (kind == "text/plain" and text_format(path.name).reader == "prose")
+    end_counts = (kind == MARKDOWN and fits) or (is_note and _may_be_tagged(file))
+    file.seek(0)
+    data = file.read(size if end_counts and fits else ANALYSED_TEXT_BYTES)
+    captured = capture_text(path, data, size) if is_utf8 else _in_place(path, data, size)
+    if end_counts and not fits:
+        return _doubted(captured, "it seems to have a tag such as #private, and is too large to tell")
+    return captured
+
+
+def _may_be_tagged(file: IO[bytes]) -> bool:
+    """Look through a file of any size for a tag that names its readers, even in code."""
+    file.seek(0)
+    window = b""
+    while part := file.read(ANALYSED_TEXT_BYTES):
+        window = window[-TAG_BYTES:] + part
+        if (
+            b"#" in window
+            and readers_of((), raw_hashtags(window.replace(b"\0", b"").decode("utf-8", "replace"))).audience
+        ):
+            return True
+    return False
+
+
+def _doubted(captured: Captured, why: str) -> Captured:
+    return narrowed(captured, readers_of((), unread=why))
 
 
 def _capture_address(path: Path, address: str) -> Captured:
@@ -120,18 +149,23 @@ def _capture_address(path: Path, address: str) -> Captured:
 
 def capture_text(path: Path, data: bytes, size: int) -> Captured:
     """Parse a UTF-8 text file into the content of an item."""
-    in_place = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` is only the beginning.
+    in_place = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` may be only the beginning.
+    begin = data[:ANALYSED_TEXT_BYTES]
     try:
-        text = data.decode("utf-8-sig", errors="ignore" if len(data) < size else "strict")
+        text = begin.decode("utf-8-sig", errors="ignore" if len(begin) < size else "strict")
     except UnicodeDecodeError:
         text = "\0"
     if "\0" in text or "\x1b$" in text:
         # The head was text and the rest is not: another encoding, or bytes after all.
         return _in_place(path, data, size, PLAIN_BYTES) if in_place else _capture_bytes(path, data)
-    captured = _captured_text(path, text)
+    whole = text if len(begin) == len(data) else data.decode("utf-8-sig", errors="ignore")
+    captured = _captured_text(path, whole)
     if in_place:
         # The payload is the file with its front matter.
         body = captured.text if captured.excerpt is None else captured.excerpt
+        if body and len(whole) > len(text):
+            # An import keeps the text in memory. A comment may end behind the part that stays.
+            body = without_comments(body, captured.media_type)[: len(text)]
         return replace(captured, text=text, excerpt=body, data=None, path=path, size=size)
     if captured.media_type == "text/markdown":
         return captured
@@ -173,8 +207,10 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
         return _hidden(captured, head)
     # Its payload is the file as it is, and no text in UTF-8; its beginning says what it is. What it shows is
     # for its readers alone, so its links count.
-    whole = _decoded(head) or decoded
-    said = _captured_text(path, decoded[0])
+    whole = found[0] if (found := _decoded(head)) else head.decode("utf-8", "replace")
+    said = _captured_text(path, whole)
+    if b"\0" in head and comment_spans(whole, said.media_type):
+        said = _doubted(said, "its hidden comments cannot be taken out in this encoding")
     return replace(
         said,
         kind=captured.kind,
@@ -184,7 +220,7 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
         data=None,
         path=path,
         size=size,
-        links=links_of(whole[0]),
+        links=links_of(whole),
         warnings=(*said.warnings, _NOT_SEARCHED),
     )
 
@@ -224,7 +260,7 @@ def _hidden(captured: Captured, data: bytes) -> Captured:
     if readers.audience is None:
         return captured
     unread = "its front matter may name an audience, but the file is not readable text"
-    return narrowed(captured, readers_of((), unread=unread))
+    return _doubted(captured, unread)
 
 
 def file_name(path: Path) -> str:

@@ -53,8 +53,12 @@ def possible_hashtags(body: str) -> list[str]:
     """
     if _ANY.search(body) is None and _MARK_BEFORE.search(body) is None:
         return []
-    prose = without_code(body, _deliberate_code(body))
-    return _tags_in(_MARK_BEFORE.sub(" #", prose))
+    return raw_hashtags(without_code(body, _deliberate_code(body)))
+
+
+def raw_hashtags(text: str) -> list[str]:
+    """List all that looks like a hashtag, wherever it stands."""
+    return _tags_in(_MARK_BEFORE.sub(" #", text))
 
 
 def _deliberate_code(body: str) -> Iterator[Stretch]:
