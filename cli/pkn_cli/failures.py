@@ -75,7 +75,7 @@ class Interrupted(Failure):
 def as_failure(error: errors.Error) -> Failure:
     """Give an error of the library its exit status."""
     if isinstance(error, errors.NotRunning):
-        return Starting() if isinstance(error, errors.Starting) else NotRunning(error.hint)
+        return Starting() if isinstance(error, errors.Starting) else NotRunning(error.hint, error.message)
     status = Exit.WRONG_USAGE if error.code in _WRONG_USAGE else Exit.FAILED
     return Failure(error.code, error.message, error.hint, candidates=error.candidates, status=status)
 

@@ -9,6 +9,9 @@ from pkn_system import system
 
 _OF_STORE_PYTHON = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
 
+TRACE_NAME = "pknd.trace"
+"""This file exists while the daemon runs, and stays if it ends unexpectedly."""
+
 
 def home_folder(given: str | None) -> Path:
     """Return `--home`, else PKN_HOME, else the platform's data folder; absolute, with links resolved."""

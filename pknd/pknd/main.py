@@ -16,12 +16,13 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_system import system
-from pkn_system.home import home_folder
+from pkn_system.home import TRACE_NAME, home_folder
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
 from pknd.base.advice import in_words
+from pknd.base.crashes import traced
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
@@ -80,7 +81,8 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             )
             if invitation is not None:
                 _join(home, invitation)
-            _serve(run or load_daemon(), config, home, _settings(given))
+            with traced(home.folder / TRACE_NAME, is_expected=_told):
+                _serve(run or load_daemon(), config, home, _settings(given))
             log.event("daemon.stopped")
         finally:
             lock.release()

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.records.ids import did_key
+from pknd.base.crashes import crash_alerts
 from pknd.base.version import VERSION
 from pknd.faces.review import old_trust
 from pknd.library.search.meaning.service import Meaning
@@ -65,6 +66,7 @@ class StatusReport:
         self._deliveries = deliveries
         self._since = env.monotonic()
         self._checks: list[tuple[Check, bool]] = [(backups.alerts, False), (self._disputes, False)]
+        self.add_check(lambda: crash_alerts(env.monotonic() - self._since))
 
     def add_check(self, check: Check, *, slow: bool = False) -> None:
         """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""

@@ -1,0 +1,60 @@
+"""The trace of a daemon that did not stop in order.
+
+A file exists while the daemon runs, and a fatal signal writes Python's stacks into it. The log cannot take
+them at that moment, since it is rotated and has one event a line. So the next start logs them.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+from pkn_protocol.control.status import Alert, LogLevel
+from pknd.base import log
+
+_TOLD_SECONDS = 24 * 3600
+"""A daemon may run for months, and the user cannot dismiss an alert."""
+_alerts: list[Alert] = []
+
+
+@contextmanager
+def traced(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[None]:
+    """Report the last run's trace, and keep one for this run."""
+    _alerts.clear()
+    with ExitStack() as stack:
+        # A full disk is no reason not to start.
+        with suppress(OSError):
+            if path.exists():
+                _report(path.read_text("utf-8", "replace"))
+            faulthandler.enable(stack.enter_context(path.open("wb")))
+            stack.callback(faulthandler.disable)
+        stacks = ""
+        try:
+            yield
+        except Exception as error:
+            stacks = "" if is_expected(error) else "".join(traceback.format_exception(error))
+            raise
+        finally:
+            stack.close()
+            with suppress(OSError):
+                if stacks:
+                    path.write_text(stacks, "utf-8", "replace")
+                else:
+                    path.unlink()
+
+
+def _report(stacks: str) -> None:
+    # One event for each thread, or the limit of a field could cut off the one that failed.
+    for part in stacks.strip().split("\n\n"):
+        log.event("daemon.ended_unexpectedly", LogLevel.WARNING, traceback=part or None)
+    # Some systems end all programs at logout, so without stacks it is no fault.
+    cause = "it crashed" if stacks else "it was killed, or the computer was turned off"
+    advice = "the log shows where; add those lines to a report of the fault" if stacks else ""
+    _alerts.append(Alert("ended-unexpectedly", f"pkn ended unexpectedly before this start: {cause}", advice))
+
+
+async def crash_alerts(uptime_s: float) -> list[Alert]:
+    return _alerts if uptime_s < _TOLD_SECONDS else []
