@@ -100,6 +100,7 @@ class Daemon:
             shelf=library.shelf,
             templates=library.templates,
             referrals=library.referrals,
+            notebook=library.notebook,
             items=library.items,
             editing=library.editing,
             live=library.live,

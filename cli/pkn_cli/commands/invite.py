@@ -19,6 +19,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_name
 from pkn_cli.output.tables import print_table, team_word
+from pkn_cli.readable import offer_privacy
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import (
     INVITATIONS,
@@ -85,7 +86,8 @@ def new(
     """Make an invitation for one person, or a link for a team.
 
     Send it to them, or let them scan the code. They type pkn join with it. Then you both trust each other:
-    each can read what the other publishes to trusted people, earlier items too.
+    each can read what the other publishes to trusted people, earlier items too. A terminal first shows yours,
+    and offers to make them private.
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
@@ -96,6 +98,8 @@ def new(
     It has the addresses of this machine, and of up to two friends who can pass the guest on from the
     internet. Undo: pkn invite remove.
     """
+    if circle is None:
+        offer_privacy(app)
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)

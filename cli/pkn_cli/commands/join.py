@@ -24,12 +24,14 @@ from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.readable import offer_privacy
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.mailboxes import GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_file
+from pkn_protocol.invitations.text import is_personal
 from pkn_system import system
 
 
@@ -55,7 +57,12 @@ class _TakingMail(PknCommand):
     "--give-up", "number", type=click.IntRange(1), metavar="N", help="Give up a waiting invitation."
 )
 @click.option("--mailbox", metavar="PLACE", help="Join through the team's mailbox: see pkn team mailbox.")
-@click.option("--yes", "-y", is_flag=True, help="Follow a link to other admins of a team without asking.")
+@click.option(
+    "--yes",
+    "-y",
+    is_flag=True,
+    help="Ask nothing: keep your notes shared, and follow a link to other admins.",
+)
 def join(
     app: App, words: tuple[str, ...], name: str | None, number: int | None, mailbox: str | None, yes: bool
 ) -> None:
@@ -100,6 +107,8 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
             return app.client.json(JOIN, JoinRequest(invitation, name, sure, place))
 
+    if not yes and is_personal(invitation):
+        offer_privacy(app)
     reply = confirming(send, yes=yes, question="Come along?")
     found = read(Joining, reply)
     if app.json:

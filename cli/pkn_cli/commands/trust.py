@@ -11,14 +11,14 @@ from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
-from pkn_cli.output.terminal import can_ask, clip, prose_columns
+from pkn_cli.output.terminal import can_ask
+from pkn_cli.readable import say_readable
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import PERSON, READABLE, TRUST, Person, Readable, Trust, TrustRequest
+from pkn_protocol.control.people import PERSON, READABLE, TRUST, Person, Trust, TrustRequest
 
 
 @command(
@@ -89,21 +89,9 @@ def _ask(app: App, found: Person) -> None:
         click.echo("This person is blocked; trust unblocks them.", err=True)
     # An older daemon has no such route.
     with suppress(Failure):
-        _say_readable(app.client.call(READABLE))
+        say_readable(app.client.call(READABLE))
     click.echo(f"The {old_versions_note()}", err=True)
     confirm("Are these the six words that they read to you?", otherwise="nothing was changed")
-
-
-def _say_readable(items: Readable) -> None:
-    if not items.items or items.since is None:
-        click.echo("They will be able to read what you publish to trusted people: nothing yet.", err=True)
-        return
-    kinds = ", ".join(count(number, harmless(kind)) for kind, number in items.kinds.items())
-    since = moment(items.since).partition(" ")[0]
-    click.echo(f"They will be able to read what you publish to trusted people, since {since}:", err=True)
-    click.echo(f"  {kinds}" + (", the newest:" if items.items > len(items.newest) else ":"), err=True)
-    for title in items.newest:
-        click.echo(f"  - {clip(harmless(title), prose_columns() - 4)}", err=True)
 
 
 def _called(app: App, petname: str) -> Person | None:

@@ -54,8 +54,8 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     note_written(app, written.undelivered)
     if written.audience == "trusted" and written.readers == 0:
         app.note(
-            f"only you can read it, because you trust nobody yet; to change that: {typed('trust PERSON')}"
-            ", or publish with --to TEAM"
+            "you trust nobody yet; each person whom you trust or invite later can read it; "
+            f"to keep it to yourself: {typed(f'edit {item_ref(written.item)} --to private')}"
         )
 
 

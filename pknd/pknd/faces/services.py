@@ -45,6 +45,7 @@ from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
 from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.notifications.service import Notifications
+from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.drafts.service import Drafts
 from pknd.library.editing.service import Editing
@@ -212,6 +213,7 @@ class Services:
     shelf: Shelf
     templates: Templates
     referrals: Referrals
+    notebook: Notebook
     items: Items
     editing: Editing
     live: Live

@@ -10,6 +10,7 @@ from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
 from pknd.library.audience_changes.misread import MisreadItems
+from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
@@ -122,6 +123,7 @@ class LibraryWing:
         self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
         self.readers = ItemReaders(env, publisher, items, items.deleting)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
+        self.notebook = Notebook(env, people, self.readers)
         self.misread = MisreadItems(env, people)
         sync.received.add(self._fetch_shared)
         storage.config_changed.add(meaning.configured, self._rename)

@@ -140,6 +140,18 @@ class Readable:
     kinds: Mapping[str, int]
     since: int | None
     newest: tuple[str, ...]
+    friends: tuple[str, ...] = ()
+    """The names of the people who can read them today."""
+
+    @property
+    def losses(self) -> str:
+        """The cost of making them all private, in sentences."""
+        lost = (
+            f"They are then deleted for {', '.join(self.friends)}."
+            if self.friends
+            else "No friend loses them."
+        )
+        return f"{lost} Their old versions and comments stay only as text in private notes."
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,9 @@ from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.losses import Losses
-from pkn_protocol.control.routes import Route
+from pkn_protocol.control.people import Readable
+from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.work import Work
 from pkn_protocol.values import dataclass
 
 
@@ -55,3 +57,4 @@ class ReadersChanged:
 CHANGE_READERS = Route(
     "POST /v1/items/{item}/readers", ReadersRequest, ReadersChanged, "Change the readers", slow=True
 )
+MAKE_PRIVATE = Work("POST /v1/readable/private", NOTHING, Readable, "Make all items for `trusted` private")

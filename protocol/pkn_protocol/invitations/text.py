@@ -13,6 +13,7 @@ from pkn_protocol.invitations.invitation import (
     BadInvitation,
     Flaw,
     Invitation,
+    Kind,
     decode_invitation,
     encode_invitation,
 )
@@ -38,6 +39,14 @@ def write_data(data: bytes) -> str:
     digits = _digits_of(len(data))
     number = int.from_bytes(data, "big") << (digits * _BITS - len(data) * 8)
     return PREFIX + "".join(_DIGITS[number >> _BITS * place & 31] for place in reversed(range(digits)))
+
+
+def is_personal(text: str) -> bool:
+    """Tell whether a text has an invitation that makes two people trust each other."""
+    try:
+        return read_invitation(text).kind is Kind.PERSON
+    except BadInvitation:
+        return False
 
 
 def read_invitation(text: str) -> Invitation:

@@ -74,6 +74,24 @@ def test_a_question_and_its_answer_pass_by_three_consents(three: Three) -> None:
 
 
 @pytest.mark.slow
+def test_a_terminal_asks_and_defaults_to_no(three: Three, monkeypatch: pytest.MonkeyPatch) -> None:
+    anna, carla, bea = three
+    for module in ("commands.ask", "commenting"):
+        monkeypatch.setattr(f"pkn_cli.{module}.can_ask", lambda: True)
+    closed, question = (anna.run("ask", QUESTION, text=typed).stdout.split()[0] for typed in ("\n", "y\n"))
+    settle()
+    assert not carla.pkn("show", closed)["passing"]["allowed"]
+    referral = do(carla, "share", question, "--to", "grumpy")
+    for words, typed in (("An amateur.", "\n"), ("Grease it.", "y\n")):
+        assert (
+            "May Anna and all whom Anna trusts read" in bea.run("answer", referral, words, text=typed).stderr
+        )
+    settle()
+    assert answers(anna, question) == ["Bea answers: Grease it."]
+    assert bea.run("show", referral).stdout.count("for the asker") == 1
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("to", ["trusted", "public", "Carla", "lab"])
 def test_each_writer_can_take_their_words_back(three: Three, to: str) -> None:
     anna, carla, bea = three

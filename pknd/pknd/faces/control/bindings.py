@@ -300,6 +300,7 @@ def _people(router: Router, to: Services) -> None:
     bind(people.PEOPLE, to.people.people)
     bind(people.PERSON, to.people.person)
     bind(people.READABLE, to.people.readable)
+    bind(readers.MAKE_PRIVATE, to.notebook.make_private)
     bind(people.TRUST, lambda ref, asked: to.people.trust(ref, petname=asked.petname))
     bind(people.UNTRUST, to.people.untrust)
     bind(people.BLOCK, to.people.block)

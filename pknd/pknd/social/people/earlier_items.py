@@ -8,6 +8,7 @@ from pkn_protocol.control.people import Readable
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
 from pknd.social.trust.own_circles import TRUSTED
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.lookup import Filter, filter_clauses, listed
 
@@ -16,9 +17,9 @@ TOLD_AT_FIRST = 5
 _TITLES = 5
 
 
-def readable(db: sqlite3.Connection, me: AuthorId, *, now: int) -> Readable:
+def readable(db: sqlite3.Connection, view: PeopleView, *, now: int) -> Readable:
     """Count the items by kind, and name the newest; `now` in ms."""
-    wanted = Filter(author=me, audience=TRUSTED, now=now)
+    wanted = Filter(author=view.me, audience=TRUSTED, now=now)
     clause, values = filter_clauses(wanted)
     rows = db.execute(
         f"SELECT kind, count(*), min(time) FROM record WHERE {clause} GROUP BY kind"  # noqa: S608
@@ -31,6 +32,7 @@ def readable(db: sqlite3.Connection, me: AuthorId, *, now: int) -> Readable:
         kinds={str(kind): count for kind, count, _ in rows},
         since=min((time for _, _, time in rows), default=None),
         newest=tuple(body.title for body in bodies if isinstance(body, Item)),
+        friends=tuple(sorted(view.name(one)[0] for one in view.trusted)),
     )
 
 

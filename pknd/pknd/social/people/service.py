@@ -138,8 +138,8 @@ class People:
 
     async def readable(self) -> Readable:
         """The user's items that a trusted person can read."""
-        me, now = self._env.keys.author, self._env.now()
-        return await self._env.store.read(lambda db: readable(db, me, now=now))
+        view, now = self.view, self._env.now()
+        return await self._env.store.read(lambda db: readable(db, view, now=now))
 
     async def trust(
         self, ref: str, *, petname: str | None, along: Callable[[sqlite3.Connection], None] | None = None

@@ -223,6 +223,7 @@ def services(script: Script, home: Home) -> Services:
         shelf=every,
         templates=every,
         referrals=every,
+        notebook=every,
         mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,

@@ -15,11 +15,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JoinRequest
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.message import INVITER, MOST_FILE_BYTES, TEAM, decode_file, read_claim
+from pkn_protocol.invitations.text import is_personal
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.settings.login import try_install
+from pknd.faces.web.teams.invitations import preview
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
@@ -100,6 +102,8 @@ async def _begin(request: web.Request) -> web.StreamResponse:
             typed["link"] = decode_file(await asyncio.to_thread(file.read, MOST_FILE_BYTES))
     link = typed.get("link", "")
     way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
+    if is_personal(link) and (shown := await preview(request, "/connect", {"address": link})) is not None:
+        return shown
     try:
         address, warnings = await _take_way(face, way, typed)
     except DomainError as error:

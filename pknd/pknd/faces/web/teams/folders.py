@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing
+from functools import partial
 
 from aiohttp import web
 from cachetools import LRUCache
@@ -24,28 +25,27 @@ from pknd.library.reading.folders import NAME_CHARS
 _WAIT_SECONDS = 0.5
 """A small folder is done by then, and needs no view of its progress."""
 _MOST_RUNS = 16
+End = Callable[[web.Request, Sequence[UnmovedItem]], Awaitable[web.StreamResponse]]
 
 
-class _Run:
-    """A folder on its way into the trash or out of it. It goes on if the browser leaves."""
+class Run:
+    """Work on many items, which goes on if the browser leaves. `end` answers when it is done."""
 
-    def __init__(
-        self, heading: str, outcome: str, folder: TreeRequest, total: int, left: Sequence[UnmovedItem] = ()
-    ) -> None:
-        self.heading, self.outcome, self.folder = heading, outcome, folder
+    def __init__(self, heading: str, end: End, total: int, left: Sequence[UnmovedItem] = ()) -> None:
+        self.heading, self.end = heading, end
         self.progress, self.left = Progress(0, total), list(left)
 
-    async def follow(self, steps: AsyncGenerator[Progress | UnmovedItem, None]) -> None:
+    async def follow(self, steps: AsyncGenerator[object, None]) -> None:
         async with aclosing(steps):
             async for step in steps:
                 if isinstance(step, Progress):
                     self.progress = step
-                else:
+                elif isinstance(step, UnmovedItem):
                     self.left.append(step)
 
 
 _TASKS = web.AppKey("folder tasks", Tasks)
-_RUNS: web.AppKey[LRUCache[str, tuple[_Run, asyncio.Task[None]]]] = web.AppKey("folder runs")
+_RUNS: web.AppKey[LRUCache[str, tuple[Run, asyncio.Task[None]]]] = web.AppKey("folder runs")
 
 
 async def keep_runs(app: web.Application) -> AsyncIterator[None]:
@@ -109,10 +109,13 @@ async def _trash(request: web.Request) -> web.StreamResponse:
             request, "collection/trash.html", tree=tree, plan=plan, shown=shown, has_changed=seen is not None
         )
     label, wanted = tree.folder.label, folder_request(request.query, await face.speakers())
-    run = _Run(
-        f"Moving {label} to the trash", f"“{label}” went to the trash", wanted, len(plan.going), plan.left
+    run = Run(
+        f"Moving {label} to the trash",
+        partial(_ended, f"“{label}” went to the trash", wanted),
+        len(plan.going),
+        plan.left,
     )
-    return _begin(request, run, folders.trash(plan))
+    return begin_run(request, run, folders.trash(plan))
 
 
 async def _restore(request: web.Request) -> web.StreamResponse:
@@ -120,13 +123,15 @@ async def _restore(request: web.Request) -> web.StreamResponse:
     folders = face.services.collections.folders
     found, items = await folders.find_trashed(field(await face.form(request), "key"))
     wanted = folder_request({"circle": found.circle or "", "path": found.path}, await face.speakers())
-    run = _Run(f"Restoring {found.label}", f"“{found.label}” came back from the trash", wanted, len(items))
-    return _begin(request, run, folders.restore(items))
+    run = Run(
+        f"Restoring {found.label}",
+        partial(_ended, f"“{found.label}” came back from the trash", wanted),
+        len(items),
+    )
+    return begin_run(request, run, folders.restore(items))
 
 
-def _begin(
-    request: web.Request, run: _Run, steps: AsyncGenerator[Progress | UnmovedItem, None]
-) -> web.Response:
+def begin_run(request: web.Request, run: Run, steps: AsyncGenerator[object, None]) -> web.Response:
     key = request.app[FACE].random_bytes(8).hex()
     request.app[_RUNS][key] = run, request.app[_TASKS].begin(run.follow(steps))
     return go_to(f"/folder/progress?key={key}")
@@ -144,11 +149,14 @@ async def _progress(request: web.Request) -> web.StreamResponse:
         return response
     runs.pop(key, None)
     task.result()
-    _, address = await first_folder(
-        face, await face.speakers(), run.folder, *reversed(trail(run.folder.folder))
-    )
+    return await run.end(request, run.left)
+
+
+async def _ended(
+    outcome: str, folder: TreeRequest, request: web.Request, left: Sequence[UnmovedItem]
+) -> web.StreamResponse:
+    face = request.app[FACE]
+    _, address = await first_folder(face, await face.speakers(), folder, *reversed(trail(folder.folder)))
     return face.saved(
-        request,
-        address,
-        [f"{'not all of' if run.left else 'the folder'} {run.outcome}", *left_behind(run.left)],
+        request, address, [f"{'not all of' if left else 'the folder'} {outcome}", *left_behind(left)]
     )

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
+from typing import Any
 from urllib.parse import quote, urlencode
 
 from aiohttp import web
@@ -12,11 +14,12 @@ from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequ
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.message import Message, write_message
-from pkn_protocol.invitations.text import read_invitation
+from pkn_protocol.invitations.text import is_personal, read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import moment
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.teams.circles import ask_or_raise
+from pknd.faces.web.teams.folders import Run, begin_run
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 
 _DIAL_SECONDS = 15.0
@@ -26,18 +29,39 @@ _MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/invitations", _invite),
+        web.post("/invitations", _after_preview),
         web.get(r"/invitations/{number:\d{1,15}}", _show),
         web.post(r"/invitations/{number:\d{1,15}}/file", _download),
         web.post(r"/invitations/{number:\d{1,15}}/remove", _remove),
-        web.post("/connect", _connect),
+        web.post("/connect", _after_preview),
         web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up),
     ]
 
 
-async def _invite(request: web.Request) -> web.StreamResponse:
+async def preview(request: web.Request, action: str, fields: Mapping[str, Any]) -> web.StreamResponse | None:
+    """Show what the new friend will read, if anything, with a form that sends the fields on to `action`."""
     face = request.app[FACE]
+    if "previewed" in fields or not (readable := await face.services.people.readable()).items:
+        return None
+    kept = {name: field(fields, name) for name in ("name", "lasts", "address")}
+    return face.render(request, "readable.html", readable=readable, action=action, kept=kept)
+
+
+async def _after_preview(request: web.Request) -> web.StreamResponse:
+    """Make or accept an invitation. A personal one waits for the user's choice about their earlier notes."""
+    face, act = request.app[FACE], _invite if request.path == "/invitations" else _connect
     fields = await face.form(request)
+    makes_friend = not field(fields, "circle") if act is _invite else is_personal(field(fields, "address"))
+    if makes_friend and (shown := await preview(request, request.path, fields)) is not None:
+        return shown
+    if not field(fields, "private"):
+        return await act(request, fields)
+    run = Run("Making your notes private", lambda later, _: act(later, fields), 0)
+    return begin_run(request, run, face.services.notebook.make_private())
+
+
+async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
+    face = request.app[FACE]
     name = " ".join(field(fields, "name").split()) or None
     minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
     made = await face.services.invitations.invite(
@@ -87,10 +111,9 @@ async def _remove(request: web.Request) -> web.StreamResponse:
     return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
 
 
-async def _connect(request: web.Request) -> web.StreamResponse:
+async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     """Accept an invitation, or find somebody by the address that they gave."""
     face = request.app[FACE]
-    fields = await face.form(request)
     given = field(fields, "address").strip()
     if has_mailbox(given):
         return await mailbox_form(request, {"link": given})

@@ -1,0 +1,48 @@
+"""Makes the user's notes for trusted people private, before an invitation hands them to a new friend."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import Readable
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.work import Progress
+from pkn_protocol.records.ids import cid_text
+from pknd.base.errors import DomainError
+from pknd.library.audience_changes.service import ItemReaders
+from pknd.social.people.service import People
+from pknd.social.trust.own_circles import PRIVATE, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Filter, listed
+
+
+class Notebook:
+    def __init__(self, env: Environment, people: People, readers: ItemReaders) -> None:
+        self._env = env
+        self._people = people
+        self._readers = readers
+
+    async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
+        """Make each item private. At the end, raise DomainError if any is still for trusted people."""
+        wanted = Filter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
+        total, problem = (await self._people.readable()).items, ""
+        found = await self._env.store.read(lambda db: listed(db, wanted, limit=total))
+        # A note takes its pictures along. The oldest goes first, so that lists keep their order.
+        found.sort(key=lambda one: (one.record.kind == "file", one.record.time))
+        for done, held in enumerate(found):
+            yield Progress(done, total)
+            try:
+                await self._readers.change(
+                    cid_text(held.record.item_id), ReadersRequest(PRIVATE, confirmed=True)
+                )
+            except DomainError as error:
+                problem = problem or f" ({error.message})"
+        if (left := await self._people.readable()).items:
+            titles = ", ".join(map(repr, left.newest))
+            message = f"people you trust can still read {count(left.items, 'note')}: {titles}{problem}"
+            raise DomainError(
+                ErrorCode.CONFLICT, message, "delete these or change their readers, then try again"
+            )
+        yield left
