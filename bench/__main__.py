@@ -35,7 +35,7 @@ BY_NAME = (
     "holding",
     "large_team",
     "meaning_at_size",
-    "people_quality",
+    "organisations",
     "quotes",
     "reconciliation",
     "retraction",

@@ -10,6 +10,7 @@ believe its notes less (`pknd.network.contents.withheld_texts`).
 Whoever asks does so with the daemon's own machine (`FanOut`), statistics and scores; time is what the machine
 is told. Once with many connections, which the budget of a query is spent on, and once with as few as a daemon
 keeps: then those who are asked pass it on within the budget that came with it (`search.forwarding`).
+Each daemon has waited for its silent peers once before, and so no longer awaits them.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ from statistics import mean
 
 from bench.documents import Collection, collections
 from bench.fanout_world import LYING, OFFLINE, PEERS, SPAM, World, best_of, device_of, names_of
-from bench.people_quality import halves_of
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
+from pkn_protocol.control.query import ENOUGH_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.fanout import FORWARDED_MS, AskPeer, Effect, FanOut, Finished
+from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, Finished
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.query import Query, parse_query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
@@ -44,10 +45,6 @@ FEW_LINKS = 16
 TOP = 10
 ROUNDS = 4
 """So many people ask each question."""
-_TIMEOUT_MS = 5000
-_BEHIND_MS = 0.6 * _TIMEOUT_MS
-"""What those behind a forwarder may take."""
-_PATIENCE_MS = 0.8 * FORWARDED_MS
 _WORK_MS = (1.0, 15.0)
 _PASSAGE = "x" * 200
 
@@ -124,27 +121,23 @@ class _Asking:
         return sorted(others, key=lambda one: self.world.rtt[one])[: budget.nodes]
 
     def _heard(self, others: Sequence[int], budget: Budget) -> tuple[float, list[Cid]]:
-        slowest, heard, silent = 0.0, list[Cid](), 0
+        slowest, heard = 0.0, list[Cid]()
         self.behind += len(others)
         for other in others:
             self.spent += len(self.question(budget, len(self.seen) + len(others)))
             answer = self._answer(other, budget.bytes)
-            silent += answer is None
             if answer is not None:
                 slowest = max(slowest, 2 * self.world.rtt[other] + _WORK_MS[1])
             heard += answer or ()
             self.spent += self._size(answer or ())
-        # What those behind have to say comes together; who is silent is waited for as long as the asker is
-        # patient, once another has answered.
-        patience = _PATIENCE_MS if silent < len(others) else _BEHIND_MS
-        return max(slowest, patience) if silent else slowest, heard
+        return slowest, heard
 
     def _answer(self, peer: int, most_bytes: int) -> list[Cid] | None:
         # As `search.responder` bounds what it sends: hits with passages, as many as the budget pays for.
         world, most = self.world, min(TOP, max(0, most_bytes - 64) // (64 + len(_PASSAGE) + 8))
         if peer not in world.lying:
             return self._best_held(peer, most)
-        if peer % 3 == 0:
+        if world.is_silent(peer):
             return None
         if peer % 3 == 1:
             return self.chance.sample(sorted(world.holds[peer]), min(most, len(world.holds[peer])))
@@ -180,7 +173,7 @@ class _Asking:
             nodes=budget.nodes,
             most_bytes=budget.bytes,
             hops=budget.hops,
-            timeout_ms=_TIMEOUT_MS,
+            timeout_ms=ENOUGH_MS,
             seen=tuple(number.to_bytes(8, "big") for number in range(seen)),
         )
         return encode_message(m.Envelope(ask_message, request=1))
@@ -211,7 +204,15 @@ def ask(world: World, text: str, asker: int, chance: random.Random) -> Outcome:
     coming: list[tuple[float, int, DeviceId, list[Cid], bool]] = []
     effects: list[Effect] = fan.start(
         [
-            PeerCandidate(device, AuthorId(device), 1, promise[peer], unknown=True, rtt_ms=world.rtt[peer])
+            PeerCandidate(
+                device,
+                AuthorId(device),
+                1,
+                promise[peer],
+                unknown=True,
+                rtt_ms=world.rtt[peer],
+                silences=world.is_silent(peer),
+            )
             for device, peer in links.items()
         ],
         now,
@@ -281,6 +282,12 @@ def run() -> list[Figure]:
             figures += _figures(case, unserved, held, central, quality(world, found), outcomes)
             figures.append(Figure("… found out, in the mean", world.shares_found_out(), "of liars"))
     return figures
+
+
+def halves_of(held: Collection) -> dict[str, list[str]]:
+    """The questions that may be looked at while changing the search, and those that may not."""
+    questions = list(held.queries)
+    return {", first half": questions[::2], ", second half": questions[1::2]}
 
 
 def _figures(

@@ -130,6 +130,9 @@ class World:
                     found[other].add(peer)
         return [sorted(one) for one in found]
 
+    def is_silent(self, peer: int) -> bool:
+        return peer in self.lying and peer % 3 == 0
+
     def believes(self, peer: int, cid: Cid) -> bool:
         """Whether a sketch counts for somebody; without it liars' notes are found by no word of a query."""
         return self.author[cid] not in self.doubts[peer]

@@ -1,4 +1,4 @@
-"""The demo: three invented people on this machine find each other, trust, write together and form a team.
+"""The demo: four invented people on this machine find each other, trust, write together and form a team.
 
     python demo/run.py [FOLDER]
 
@@ -21,7 +21,7 @@ from pathlib import Path
 
 GARDENS = Path(__file__).resolve().parent / "gardens"
 PKN = Path(sys.executable).with_name("pkn")
-PEOPLE = ("Ada", "Bruno", "Chiara")
+PEOPLE = ("Ada", "Bruno", "Chiara", "Bea")
 DEADLINE_SECONDS = 20.0
 PAGE = """# Flying without an engine
 
@@ -31,6 +31,7 @@ A sailplane sinks 60 centimetres a second, and lives on air that rises faster.
 - **Slopes** turn the wind upwards.
 """
 HANDBOOK = "# Your first day\n\nThe key of the hangar hangs behind the windsock.\n"
+BEAS_NOTE = "# A variometer that lies\n\nLook for water in the hose behind the panel.\n"
 BRUNOS_LINE = "- **Buzzards** use both, and show where the air rises.\n"
 _BOLD, _DIM, _END = ("\x1b[1m", "\x1b[2m", "\x1b[0m") if sys.stdout.isatty() else ("", "", "")
 
@@ -86,7 +87,7 @@ def main(arguments: Sequence[str]) -> int:
     folder = Path(tempfile.mkdtemp(prefix="pkn-demo-"))
     people = [Person(name, folder) for name in PEOPLE]
     try:
-        tour(people, Path(arguments[0]).resolve() if arguments else None)
+        tour(people[:3], people[3], Path(arguments[0]).resolve() if arguments else None)
     except DemoFailed as error:
         print(f"demo: {error}", file=sys.stderr)
         for person in people:
@@ -100,11 +101,11 @@ def main(arguments: Sequence[str]) -> int:
                 [PKN, "down"], env=person.environment, capture_output=True, timeout=30, check=False
             )
         shutil.rmtree(folder, ignore_errors=True)
-    print(f"{_DIM}All three daemons have stopped, nothing is left; {time.monotonic() - began:.0f} s.{_END}")
+    print(f"{_DIM}All daemons have stopped, nothing is left; {time.monotonic() - began:.0f} s.{_END}")
     return 0
 
 
-def tour(people: Sequence[Person], extra: Path | None) -> None:
+def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     ada, bruno, chiara = people
     title("Three people start their daemons; this machine's loopback is their network")
     for person in people:
@@ -150,6 +151,7 @@ def tour(people: Sequence[Person], extra: Path | None) -> None:
     if found := files_with(chiara, words):
         raise DemoFailed(f"words of the note are in Chiara's files: {found}")
     print("    Its words are in files of Bruno's and Ada's homes, and in none of Chiara's.\n")
+    read_through_friend(ada, chiara, bea)
     converse(ada, chiara)
     write_together(ada, bruno)
     form_team(ada, bruno, chiara)
@@ -163,6 +165,18 @@ def tour(people: Sequence[Person], extra: Path | None) -> None:
     for path in sorted(ada.home.iterdir()):
         print(f"    {_DIM}{path.name}{'/' if path.is_dir() else ''}{_END}")
     print()
+
+
+def read_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
+    title("Bea works elsewhere, and only Chiara knows her; Ada finds and reads her note")
+    bea.pkn("up", "--name", bea.name, "--listen", "127.0.0.1:0", "--no-mdns")
+    bea.pkn("connect", json.loads(chiara.pkn("status", "--json", show=False))["listen"][0])
+    for one, other in ((bea, chiara), (chiara, bea)):
+        one.pkn("trust", str(other.asked("id")["id"]), other.name, "--yes", show=False)
+    note = str(bea.asked("publish", "-", "--to", "public", text=BEAS_NOTE)["item"])
+    wait_for("Bea's note to arrive", lambda: holds(chiara, note))
+    ada.pkn("query", "variometer hose", "--limit", "1")
+    ada.pkn("show", note)
 
 
 def converse(ada: Person, chiara: Person) -> None:

@@ -99,7 +99,7 @@ COMMANDS: dict[str, Entry] = {
     ),
 }
 
-TOUR = ("up", "peers", "trust", "publish", "query", "show")
+TOUR = ("up", "peers", "trust", "connect", "publish", "query", "show")
 EVERYDAY = ("web", "invite", "join", "import", "edit", "news")
 """`pkn --help` lists the commands of the README's tour first, and then these."""
 

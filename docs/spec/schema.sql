@@ -909,6 +909,16 @@ CREATE TABLE stale_item (
     by_records INTEGER NOT NULL
 ) WITHOUT ROWID;
 
+CREATE TABLE supplied (
+    item BLOB PRIMARY KEY,
+    author BLOB NOT NULL,
+    supplier BLOB NOT NULL,
+    device BLOB NOT NULL,
+    confirmed INTEGER NOT NULL,
+    opened INTEGER NOT NULL,
+    lapsed INTEGER NOT NULL DEFAULT 0
+) WITHOUT ROWID;
+
 CREATE TABLE tag (
     tag TEXT NOT NULL,
     record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,

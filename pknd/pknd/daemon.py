@@ -112,6 +112,7 @@ class Daemon:
             folders=transfer.folders,
             exports=transfer.exports,
             query=library.queries,
+            copies=library.copies,
             discovering=library.discovering,
             news=library.news,
             notifications=faces.notifications,

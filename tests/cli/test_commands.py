@@ -245,8 +245,8 @@ def test_a_deadline_that_passed_is_told(run: Run, ask: Ask, daemon: FakeDaemon) 
     daemon.stream("POST", "/v1/query", _result(HIT, complete=False))
     result = run("query", "drag")
     assert result.exit_code == 0
-    assert "not complete: 2 of 3 peers answered in time; ask again" in result.stderr
-    assert "--timeout S waits longer" in run("query", "drag", "--timeout", "0.001").stderr
+    assert "not complete: 2 of 3 peers answered in time; --timeout 10 waits longer" in result.stderr
+    assert "--timeout 5 waits longer" in run("query", "drag", "--timeout", "0.001").stderr
     assert ask("query", "drag")["complete"] is False
 
 

@@ -14,7 +14,7 @@ const MOST_GRAFTED = 256
 const MOST_WANTED = 16384
 const COUNT = 2 ** 40
 const TIME = 2 ** 48
-const MOST_BYTES = { a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024 }
+const MOST_BYTES = { a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024, fetch: 32768, records: 262144, answers: 262144 }
 const bytes = hex => Uint8Array.from(Buffer.from(hex, 'hex'))
 const hex = data => Buffer.from(data).toString('hex')
 const sha256 = (...parts) => createHash('sha256').update(Buffer.concat(parts)).digest()
@@ -95,6 +95,13 @@ const readers = {
   c ({ n, a, m, y, o }) {
     return { type: 'compare', number: integer(n, 1, COUNT), at: integer(a, 0, TIME), mine: integer(m, 0, COUNT), yours: integer(y, 0, COUNT), root: hex(binary(o, 16)) }
   },
+  fetch ({ ids, devices, shorts, through, item, content }) {
+    must(through === undefined || (ids?.length === 1 && CID.asCID(item) !== null))
+    const way = through === undefined ? null : { type: 'through', item: hex(item.bytes), steps: integer(through, 1, 3), content: flag(content) }
+    return { type: 'fetch', ids: list(ids, 256).map(id => hex(id.bytes)), devices: flag(devices), shorts: list(shorts, 256), through: way }
+  },
+  records: x => ({ type: 'records', blocks: list(x.blocks, 512).map(hex), missing: list(x.missing, 256), more: flag(x.more), age_ms: integer(x.age ?? 0, 0, TIME), lacks: x.lacks ?? '' }),
+  answers: x => ({ type: 'answers', hits: list(x.hits, 200), asked: integer(x.asked, 0, 1024), more: flag(x.more), partial: flag(x.partial), cut: flag(x.cut) }),
   s: ({ n }) => ({ type: 'same', number: integer(n, 1, COUNT) })
 }
 
@@ -138,6 +145,9 @@ const writers = {
     }
   },
   compare: x => ({ t: 'c', n: x.number, a: x.at, m: x.mine, y: x.yours, o: bytes(x.root) }),
+  fetch: ({ ids, devices, through }) => ({ t: 'fetch', ids: ids.map(link), devices, ...(through && { through: through.steps, item: link(through.item), content: through.content }) }),
+  records: x => ({ t: 'records', blocks: x.blocks.map(bytes), missing: x.missing, more: x.more, ...(x.age_ms && { age: x.age_ms }), ...(x.lacks && { lacks: x.lacks }) }),
+  answers: x => ({ t: 'answers', hits: x.hits, asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
   same: x => ({ t: 's', n: x.number })
 }
 

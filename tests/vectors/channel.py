@@ -18,7 +18,7 @@ from pkn_protocol.channel.handshake import (
     signed_message,
     transcript_of,
 )
-from pkn_protocol.records.cbor import Value, encode
+from pkn_protocol.records.cbor import CidLink, Value, encode
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId, record_cid
 from pkn_protocol.records.model import Device
@@ -90,6 +90,10 @@ def _messages() -> list[tuple[str, m.Message]]:
         ("a graft to everybody's tree without records", m.Graft(ANN, (), m.Tree.EVERYBODY)),
         ("a prune of an author", m.Prune(ANN, m.Tree.AUTHOR)),
         ("a prune of everybody", m.Prune(ANN, m.Tree.EVERYBODY)),
+        ("a fetch through a go-between", m.Fetch((CID,), True, through=m.Through(CID, 2, content=True))),
+        ("a copy that was confirmed a day ago", m.Records((b"one block",), age_ms=86_400_000)),
+        ("a content beyond the day's limit", m.Records((), lacks="limit")),
+        ("forwarded answers with gaps", m.Answers((), 2, partial=True, cut=True)),
         ("a push", m.Push(ANN, (b"one block", b"another"), hops=3)),
         ("a push from an unknown distance", m.Push(ANN, (b"one block",))),
         ("a whole want", m.Want(1, 0, (m.WantEntry(ANN), m.WantEntry(few[0]), floor))),
@@ -151,6 +155,8 @@ def _malformed() -> Iterator[tuple[str, dict[str, Value], str]]:
         ("a flag that is a number", {"t": "w", "n": 1, "m": 1}),
         ("a root of 15 bytes", {**compare, "o": bytes(15)}),
         ("a comparison without an instant", {k: v for k, v in compare.items() if k != "a"}),
+        ("a fetch through without an item", {"t": "fetch", "ids": [CidLink(CID)], "through": 1}),
+        ("a fetch through without an id", {"t": "fetch", "item": CidLink(CID), "through": 1}),
         ("nothing that is the same", {"t": "s"}),
     )
     yield from ((name, frame, "BAD_MESSAGE") for name, frame in wrong)

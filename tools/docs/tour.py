@@ -1,11 +1,12 @@
 """The tours in README.md and docs/terminal.md: real commands on real daemons, and their output.
 
 `python tools/docs/tour.py` runs them, and writes the pages. A test runs them too and
-compares what stays the same from run to run. Both daemons listen on 127.0.0.1.
+compares what stays the same from run to run. All daemons listen on 127.0.0.1.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -25,6 +26,7 @@ BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
 COLUMNS = 96
 WIDTH = 110
+PEOPLE = ("anna", "bruno", "carla", "bea")
 _DEADLINE_SECONDS = 30.0
 _HOME = r"/home/\1/.local/share/pkn"
 _OTHER_PEER = re.compile(r"^[0-9a-f]{12}  (?!~Anna ).*\n", re.MULTILINE)
@@ -52,12 +54,26 @@ class Step:
 
 FIRST_STEPS = (
     Step("anna", "pkn up --name Anna"),
-    Step("bruno", "pkn up --name Bruno"),
-    Step("bruno", "pkn peers", shows=r"Anna.*online.* ms +0 +mdns"),
-    Step("bruno", "pkn trust {anna} --yes"),
-    Step("anna", "pkn trust {bruno} --yes"),
-    Step("anna", "echo 'Feed the starter the evening before.' | pkn publish - --title Sourdough"),
-    Step("bruno", "pkn query feeding a starter", shows=r"distance 1 · \d+ s\n.*evening"),
+    Step("carla", "pkn up --name Carla"),
+    Step("carla", "pkn peers", shows=r"Anna.*online.* ms +0 +mdns"),
+    Step("carla", "pkn trust {anna} --yes"),
+    Step("anna", "pkn trust {carla} --yes"),
+    Step(
+        "bea",
+        "pkn up --name Bea --no-mdns",
+        text="Bea works elsewhere, and knows only Carla. She connects to Carla's address.",
+    ),
+    Step("bea", "pkn connect {address}"),
+    Step("bea", "pkn trust {carla} Carla --yes"),
+    Step("carla", "pkn trust {bea} Bea --yes"),
+    Step("bea", "echo 'Feed the starter the evening before.' | pkn publish - --title Sourdough --to public"),
+    Step(
+        "anna",
+        "pkn query feeding a starter",
+        shows=r"through Carla.*\n.*\*\*starter",
+        text="Anna has never heard of Bea, and reads her note.",
+    ),
+    Step("anna", "pkn show {result}", shows="evening"),
 )
 STEPS = (
     Step(
@@ -114,7 +130,7 @@ STEPS = (
     Step("anna", "pkn show {page}", shows="(?s)eight hours.*rye"),
 )
 TOURS = {"README.md": FIRST_STEPS, "docs/terminal.md": STEPS}
-QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question"}
+QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question", "result": "starter"}
 """Words that find the items which steps name in braces."""
 
 
@@ -123,14 +139,14 @@ class TourFailed(AssertionError):
 
 
 class Tour:
-    """Two homes in a folder of their own, and what was printed."""
+    """Homes in a folder of their own, and what was printed."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.names: dict[str, str] = {}
         (folder / "sourdough.md").write_text(PAGE_OF_ANNA, encoding="utf-8")
         shutil.copytree(ROOT / "demo" / "gardens", folder / "demo" / "gardens")
-        for who in ("anna", "bruno"):
+        for who in PEOPLE:
             (folder / f"home-{who}").mkdir(mode=0o700)
             (folder / f"home-{who}" / "config.toml").write_text('listen = "127.0.0.1:0"\n', encoding="utf-8")
 
@@ -141,7 +157,7 @@ class Tour:
             yield step, command, _OTHER_PEER.sub("", self._until_shown(step, command))
 
     def stop(self) -> None:
-        for who in ("anna", "bruno"):
+        for who in PEOPLE:
             self._shell(who, "pkn down")
 
     def _until_shown(self, step: Step, command: str) -> str:
@@ -165,8 +181,10 @@ class Tour:
     def _reference(self, name: str) -> str:
         if name not in self.names:
             if name in QUERIES:
-                listed = self._shell("anna", f"pkn query --local --limit 1 {QUERIES[name]}").stdout
+                listed = self._shell("anna", f"pkn query --limit 1 {QUERIES[name]}").stdout
                 self.names[name] = listed.split()[1]
+            elif name == "address":
+                self.names[name] = json.loads(self._shell("carla", "pkn status --json").stdout)["listen"][0]
             else:
                 shown = self._shell(name, "pkn id").stdout
                 found = re.search(r"did:key:z6Mk(\w{10})", shown)
@@ -218,6 +236,9 @@ def page_part(page: str) -> str:
             elif not inside:
                 lines.append("```console")
             inside = True
+            if page == "README.md" and command.startswith(("pkn trust", "pkn connect")):
+                # Their tables would push the search off the first screens.
+                printed = ""
             shown = re.sub(rf"{re.escape(str(tour.folder))}/home-(\w+)", _HOME, printed).rstrip("\n")
             lines += [f"{step.who}$ {command}", *([shown] if shown else [])]
     return "\n".join([*lines, "```", ""])

@@ -5,15 +5,16 @@ from __future__ import annotations
 import sys
 
 import click
+from click.core import ParameterSource
 
 from pkn_cli import options
-from pkn_cli.client import JsonObject
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.hits import corrected, print_hit
+from pkn_cli.output.hits import corrected, preview, print_hit
 from pkn_cli.output.items import id_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import is_terminal
@@ -75,9 +76,9 @@ def query(
     -WORD excludes a word. Double quotes make a phrase; put single quotes around them for the shell. tag:T,
     author:PERSON, kind:K and since:WHEN work like the options.
 
-    Your own disk answers first. Then your daemon asks the people within your horizon of trust, and shows what
-    has arrived in time. Items with the same text are one result. The best matching comment or answer stands
-    below its item.
+    Your own disk answers first. Then your daemon asks the people within your horizon of trust, who ask
+    theirs. Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
+    Items with the same text are one result. The best matching comment or answer stands below its item.
     """
     check_words(app, words)
     if local and everyone:
@@ -97,9 +98,11 @@ def query(
         words_only=words_only,
         as_typed=as_typed,
         timeout_ms=max(round(timeout * 1000), 1),
+        patient=timeout * 1000 == DEFAULT_TIMEOUT_MS
+        and click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT,
     )
     result = app.result(QueryResult, _final(app, request))
-    _print(app, result, local=local, timeout_ms=request.timeout_ms)
+    _print(app, result, local=local, timeout=timeout)
     if result.meaning_problem:
         app.note(harmless(result.meaning_problem))
     elif result.meaning_may_help:
@@ -109,32 +112,39 @@ def query(
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:
-    """Return the last result of the stream; the status line follows the earlier ones."""
-    with StatusLine("searching", enabled=not app.json) as line:
-        for event in app.client.lines(QUERY, request):
-            result: JsonObject = event.get("result") or {}
-            if event.get("event") == "final":
-                break
+    """Return the last result of the stream. Until it comes, a terminal shows the first one."""
+    events = app.client.lines(QUERY, request)
+    with StatusLine("searching", enabled=not app.json):
+        event = next(events)
+    is_shown = not app.json and event["event"] != "final"
+    hits = read(QueryResult, event["result"]).hits if is_shown else ()
+    with preview(hits), StatusLine("", enabled=is_shown) as line:
+        while True:
+            result: JsonObject = event["result"]
+            if event["event"] == "final":
+                return result
             line.update(
-                f"{count(len(result.get('hits', ())), 'result')} so far, "
-                f"{result.get('peers_answered', 0)} of {result.get('peers_asked', 0)} peers answered"
+                f"{count(len(result['hits']), 'result')} so far, "
+                f"{result['peers_answered']} of {result['peers_asked']} peers answered"
             )
-    return result
+            event = next(events)
 
 
-def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> None:
+def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> None:
     remember_items(app.home, [id_of(hit) for hit in result.hits])
     for rank, hit in enumerate(result.hits, 1):
         if rank > 1:
             app.say()
         print_hit(rank, hit)
     asked = f"{result.peers_answered} of {result.peers_asked} peers answered"
+    gaps = harmless("; ".join(result.gaps()))
     if result.arriving and not result.hits:
         app.note("not complete: items are still arriving; ask again in a moment")
     elif not result.complete:
-        # The daemon gives up on slow peers before the deadline too. A later deadline changes nothing then.
-        advice = "--timeout S waits longer" if result.elapsed_ms >= timeout_ms else "ask again in a moment"
-        app.note(f"not complete: {asked} in time; {advice}")
+        longer = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MOST_TIMEOUT_MS / 1000)
+        app.note(f"not complete: {gaps or asked + ' in time'}; --timeout {longer:g} waits longer")
+    elif gaps:
+        app.note(gaps)
     meant = _did_you_mean(result)
     if not result.hits:
         alone = "no peer was asked" + ("" if local else f"; {typed()} peers shows who is near")

@@ -11,8 +11,9 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import size
+from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.detail import detail_lines, reference_of
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import columns
@@ -95,6 +96,8 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     if detail.audience not in _NO_CIRCLES and not _is_missing(detail):
         note_shown(app, detail.item, detail.shown or (detail.id,))
     _note_pages(app, detail, here.page)
+    if detail.unconfirmed_since is not None:
+        app.note(f"last confirmed {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
     if source:
         app.note(
             f"the content is a web page; to save it: {typed(f'get {reference_of(detail)} -o FILE.html')}"
@@ -105,7 +108,12 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         advice = typed(f"get {reference_of(detail)} -o FILE")
         app.note(f"pkn: {detail.lost_original}; {advice} looks for a copy")
     elif _is_missing(detail):
-        app.note("the text is not on this machine, and no online peer has it")
+        reason = (
+            f": {harmless(detail.content_problem)}"
+            if detail.content_problem
+            else ", and no online peer has it"
+        )
+        app.note(f"the text is not on this machine{reason}")
     elif detail.document_text or detail.missing_text:
         what = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 import click
 
@@ -19,8 +21,23 @@ _INDENT = "    "
 _SEPARATOR = " · "
 
 
-def print_hit(rank: int, hit: Hit) -> None:
-    """Print rank, reference and title; author, distance, age and tags; the passage."""
+@contextmanager
+def preview(hits: Sequence[Hit]) -> Iterator[None]:
+    """Show the headlines of results on a terminal, and take them away at the end."""
+    shown: Sequence[Hit] = ()
+    if hits and columns() and os.environ.get("TERM") != "dumb":
+        import shutil
+
+        # The cursor cannot return to a line that has left the screen.
+        shown = hits[: max(0, shutil.get_terminal_size().lines - 2)]
+    for rank, hit in enumerate(shown, 1):
+        _print_headline(rank, hit)
+    yield
+    if shown:
+        click.echo(f"\x1b[{len(shown)}A\x1b[J", nl=False, color=True)  # ECMA-48 CUU and ED
+
+
+def _print_headline(rank: int, hit: Hit) -> None:
     reference = ref_of(hit)
     head = f"{rank:2}  {reference}  "
     title = title_of(f"{hit.title} › {hit.section}" if hit.section else hit.title)
@@ -28,6 +45,11 @@ def print_hit(rank: int, hit: Hit) -> None:
     if room is not None:
         title = clip(title, room - len(head))
     click.echo(f"{rank:2}  {accent(reference)}  {bold(title)}")
+
+
+def print_hit(rank: int, hit: Hit) -> None:
+    """Print rank, reference and title; author, distance, age and tags; the passage."""
+    _print_headline(rank, hit)
     for line in wrap(_SEPARATOR.join(_about(hit)), prose_columns() - len(_INDENT)):
         click.echo(f"{_INDENT}{dim(line)}")
     text, marks = (hit.passage, hit.marks) if hit.passage else (hit.excerpt, ())

@@ -47,6 +47,7 @@ from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.notifications.service import Notifications
 from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.copies.service import Copies
 from pknd.library.drafts.service import Drafts
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
@@ -225,6 +226,7 @@ class Services:
     folders: FoldersService
     exports: ExportService
     query: Queries
+    copies: Copies
     discovering: Discovering
     news: NewsFeed
     notifications: Notifications

@@ -98,7 +98,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts
+from pknd.storage.store.records.lookup import Filter, Held, items_by_author, listed, tag_counts
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
@@ -110,6 +110,7 @@ _MOST_RELATED = 3
 _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _PLACE = "it may still say where it was taken: pkn cannot clean this format"
+_PASSERS_BY = "p"
 _SEALED = "sealed"
 """Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
@@ -339,17 +340,22 @@ class Items:
                     before=_cursor(wanted.cursor),
                     with_folders=with_folders,
                 )
-            found = (partial(unconfirmed, view=view) if wanted.unconfirmed else listed)(
-                db,
-                _filter(db, wanted, view, self._env),
-                limit=wanted.limit + 1,
-                before=_cursor(wanted.cursor),
-            )
+            # Passers-by follow all others, so a cursor says in which part the list goes on.
+            strangers = tuple(items_by_author(db).keys() - view.known)
+            chosen = replace(_filter(db, wanted, view, self._env), strangers=strangers)
+            read = partial(unconfirmed, view=view) if wanted.unconfirmed else listed
+            before = _cursor(wanted.cursor and wanted.cursor.removeprefix(_PASSERS_BY))
+            found: list[Held] = []
+            if not (wanted.cursor or "").startswith(_PASSERS_BY):
+                found, before = read(db, chosen, limit=wanted.limit + 1, before=before), None
+            part = _PASSERS_BY if len(found) < wanted.limit else ""
+            if strangers and (left := wanted.limit + 1 - len(found)):
+                found += read(db, replace(chosen, passers_by=True), limit=left, before=before)
             batch = found[: wanted.limit]
             more = len(found) > wanted.limit
             return ItemList(
                 tuple(summary_of(db, held, view, holders) for held in batch),
-                f"{batch[-1].record.time}.{batch[-1].rowid}" if more else None,
+                f"{part}{batch[-1].record.time}.{batch[-1].rowid}" if more else None,
             )
 
         return await self._env.store.read(work)
@@ -448,6 +454,7 @@ class Items:
             duration_ms=facts.duration_ms,
             pages=facts.pages,
             cover=facts.cover,
+            content_problem="" if detail.have_payload else self.contents.problem(held),
         )
 
     def _similar(self, db: sqlite3.Connection, held: Held) -> tuple[Reference, ...]:

@@ -128,7 +128,7 @@ def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
 def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     reference, version = split_version(typed)
     number = None if version is None else _number_of(version, typed, reference)
-    low, high = _range(reference)
+    low, high = id_range(reference)
     found = with_prefix(db, low, high, most=_MOST_CANDIDATES + 1)
     if number is None and follow and (replacement := _new_item(db, found, low, high)) is not None:
         return replacement
@@ -277,7 +277,7 @@ def _candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
     return Candidate(cid_text(cid), str(title))
 
 
-def _range(typed: str) -> tuple[bytes, bytes]:
+def id_range(typed: str) -> tuple[bytes, bytes]:
     text = typed.strip().removeprefix("pkn:").lower()
     if not all(char in _ALPHABET for char in text):
         raise DomainError(

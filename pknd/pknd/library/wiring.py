@@ -14,6 +14,9 @@ from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
+from pknd.library.copies.go_between import GoBetween
+from pknd.library.copies.service import Copies
+from pknd.library.copies.shared_items import SharedItems
 from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.drafts.service import Drafts
 from pknd.library.drafts.sweeping import Sweeping
@@ -35,11 +38,12 @@ from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
+from pknd.library.search.forwarding import Forwarder
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.reading import TextReader
 from pknd.library.search.responder import Responder
 from pknd.library.search.service import Queries
-from pknd.library.search.shared_items import SharedItems
+from pknd.library.search.waiting import Silences
 from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
 from pknd.library.templates import Templates
@@ -81,13 +85,20 @@ class LibraryWing:
         people.wire(self.publisher, online=channel.authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.shared = SharedItems(env, people)
-        responder = Responder(env, people, channel, sync, fetcher.withheld)
+        self.copies = copies = Copies(env, people, channel, sync)
+        fetcher.through_friend = copies.ask_for_content
+        go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
+        self._silences = Silences()
+        forwarder = Forwarder(env, people, channel, sync, self._silences, go_between.forwarded)
+        responder = Responder(env, people, forwarder, sync, fetcher.withheld)
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
         self.shelf = Shelf(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
-        self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
+        self.queries = Queries(
+            env, config, people, channel, sync, fetcher, holders, meaning, self._silences, copies.results
+        )
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         gatherer = Gatherer(env, config, people, holders, discovering.may_know)
         self.watching = Watching(env, people)
@@ -118,7 +129,7 @@ class LibraryWing:
         self.live = Live(env, people, colleagues, publisher, items)
         self.drafts = Drafts(env, publisher, items, self.live)
         self.peer_handlers = PeerHandlers(
-            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, self.live
+            env, people, network, responder.answer, go_between.give, self.shared.met, self.live
         )
         self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
         self.readers = ItemReaders(env, publisher, items, items.deleting)
@@ -139,6 +150,7 @@ class LibraryWing:
             "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,
             "shared versions": self.live.run,
             "writers": colleagues.run,
+            "copies": copies.run,
             "meaning": meaning.run,
             "news": gatherer.run,
             "watching": self.watching.run,
@@ -146,6 +158,7 @@ class LibraryWing:
         }
 
     async def close(self) -> None:
+        await self._silences.requests.stop()
         await self.live.close()
         await self.shelf.close()
         await self.remarks.quotes.close()

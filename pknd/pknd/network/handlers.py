@@ -17,7 +17,6 @@ from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.invitations.joining import ANSWER_SECONDS
 from pknd.network.peers.dial_outcome import is_refusal
 from pknd.network.sync.service import REMOVED_BY_OWNER
-from pknd.network.sync.store_reads import PassedOn
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
@@ -37,13 +36,13 @@ class LiveHandlers(Protocol):
 
 @value_class
 class PeerHandlers:
-    """Passes events of the channel to the services. `answer`, `passed_on` and `met` belong to the search."""
+    """Passes events of the channel to the services. `answer`, `give` and `met` belong to the search."""
 
     env: Environment
     people: People
     wing: NetworkWing
     answer: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
-    passed_on: PassedOn
+    give: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
     met: Callable[[Connection], Awaitable[None]]
     live: LiveHandlers
 
@@ -101,7 +100,7 @@ class PeerHandlers:
     async def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         match message:
             case m.Fetch():
-                async for part in self.wing.sync.give_records(connection, message, self.passed_on):
+                async for part in self.give(connection, message):
                     yield part
             case m.Ask():
                 async for answers in self.answer(connection, message):

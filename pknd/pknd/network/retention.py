@@ -33,6 +33,7 @@ from pknd.storage.store.records.retention import (
     usage,
 )
 from pknd.storage.store.records.sums import held_of
+from pknd.storage.store.records.supplied import expire_copies
 from pknd.storage.store.social.acquaintances import acquaintances
 
 STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
@@ -77,6 +78,8 @@ class Retention:
         expired = await self._in_batches(
             lambda db: remove_expired(db, now=self._env.now(), limit=_BATCH).records
         )
+        known, room = self._people.view.known, self._max_disk() // STRANGERS_SHARE
+        await self._env.store.write(partial(expire_copies, known=known, now=self._env.now(), room=room))
         marks = await self._env.store.read(bytes_of_marks)
         await self._trim(marks)
         gone = await self._forget_strangers(marks)

@@ -264,14 +264,31 @@ class ShortIds:
     shorts: tuple[ShortId, ...]
 
 
+MOST_STEPS = 3
+"""Connections over which an item is fetched. A query's two hops find what a third person wrote."""
+
+
+@value_class
+class Through:
+    """A request for a public item as it is now. The receiver may ask on, with one of the `steps` less.
+
+    With `content` it first fetches the payload.
+    """
+
+    item: Cid
+    steps: int = MOST_STEPS
+    content: bool = False
+
+
 @value_class
 class Fetch:
     """A request for records, by id or by author and short id; `devices` asks for the `device` records of
-    their authors too."""
+    their authors too. With `through`, the one id is a version of that item."""
 
     ids: tuple[Cid, ...] = ()
     devices: bool = False
     shorts: tuple[ShortIds, ...] = ()
+    through: Through | None = None
 
 
 @value_class
@@ -282,6 +299,10 @@ class Records:
     blocks: tuple[bytes, ...]
     missing: tuple[Cid, ...] = ()
     more: bool = False
+    age_ms: int = 0
+    """For `through`: the time since the sender's copy was confirmed."""
+    lacks: str = ""
+    """For `through`: the reason why the sender has not got the content."""
 
 
 @value_class
@@ -451,6 +472,10 @@ class Answers:
     hits: tuple[AnswerHit, ...]
     asked: int
     more: bool = False
+    partial: bool = False
+    """A peer of the sender did not answer."""
+    cut: bool = False
+    """The budget left out a peer of the sender."""
 
 
 class JoinState(IntEnum):

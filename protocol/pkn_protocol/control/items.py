@@ -377,6 +377,12 @@ class ItemDetail:
     """The files that hold its signatures and comments from before it moved."""
     passing: Passing | None = None
     """Only for a question."""
+    through: str | None = field(default=None, kw_only=True)
+    """The name of the person through whom an item from beyond the horizon came."""
+    unconfirmed_since: int | None = field(default=None, kw_only=True)
+    """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
+    content_problem: str = field(default="", kw_only=True)
+    """The reason why a go-between did not bring the content."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

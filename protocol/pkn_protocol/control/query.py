@@ -15,6 +15,8 @@ from pkn_protocol.values import dataclass
 DEFAULT_HITS = 10
 MOST_HITS = 200
 DEFAULT_TIMEOUT_MS = 5_000
+ENOUGH_MS = 2_000
+"""With the default timeout, a query that has results waits no longer."""
 MOST_TIMEOUT_MS = 60_000
 
 
@@ -52,6 +54,8 @@ class QueryRequest:
     """Only items in or below this folder."""
     sections: bool = False
     """The sections of `circle` count as that circle."""
+    patient: bool = False
+    """Wait the whole `timeout_ms` even if it is the default, which may end after 2 s with results."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,8 +130,7 @@ class Suggestion:
 
 @dataclass(frozen=True, slots=True)
 class QueryResult:
-    """`complete`: all who were asked answered before the deadline, but for those whose summaries are known
-    here and whose answer could not change the top any more; so `peers_answered` may be fewer. `hint` says why
+    """`complete`: all who were asked answered, and none reported a silent peer of theirs. `hint` says why
     nothing was found, or less than was meant, where the question itself is the reason; `did_you_mean`, in the
     final result alone, what may have been meant by words that nothing has. `corrected`: those that were
     looked for instead. `unquoted`: nothing has the phrases, and this query without them finds something; any
@@ -152,6 +155,32 @@ class QueryResult:
     arriving: bool = False
     meaning_problem: str = ""
     meaning_may_help: bool = False
+    silent: tuple[str, ...] = ()
+    """The names of people who were asked and did not answer."""
+    silent_behind: tuple[str, ...] = ()
+    """The names of people who passed the query on to a peer that did not answer."""
+    offline: tuple[str, ...] = ()
+    """The names of trusted people who are not connected. They do not affect `complete`."""
+    unasked: tuple[str, ...] = ()
+    """The names of connected people whom the query's budget left out. They do not affect `complete`."""
+    unasked_behind: tuple[str, ...] = ()
+    """The names of people whose budget left out a peer of theirs."""
+
+    def gaps(self) -> list[str]:
+        """Say whose answers are missing, in a clause for each reason."""
+        clauses = (
+            (self.silent, "{} did not answer"),
+            (self.silent_behind, "a contact of {} did not answer"),
+            (self.offline, "{} is offline" if len(self.offline) == 1 else "{} are offline"),
+            (self.unasked, "the search left out {}"),
+            (self.unasked_behind, "the search left out some contacts of {}"),
+        )
+        return [clause.format(_few(names)) for names, clause in clauses if names]
+
+
+def _few(names: tuple[str, ...]) -> str:
+    *first, last = names if len(names) <= 4 else (*names[:3], f"{len(names) - 3} others")
+    return f"{', '.join(first)} and {last}" if first else last
 
 
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}

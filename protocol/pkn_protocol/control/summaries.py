@@ -59,6 +59,10 @@ class ItemSummary:
     trashed: int | None = field(default=None, kw_only=True)
     """In a list of the trash, the time at which it was put there."""
     trashed_by: Contributor | None = field(default=None, kw_only=True)
+    through: str | None = field(default=None, kw_only=True)
+    """The name of the person through whom an item from beyond the horizon came."""
+    unconfirmed_since: int | None = field(default=None, kw_only=True)
+    """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,17 +12,17 @@ from typing import TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.patience import AskedPeer, Patience, PeerCandidate, State
+from pkn_protocol.search.patience import NOBODY_YET_MS, AskedPeer, Patience, PeerCandidate, State
 from pkn_protocol.values import dataclass, value_class
 
 AT_ONCE = 8
 """Peers asked in parallel. An overdue peer frees its slot."""
 FORWARDED_MS = 250.0
-"""Time that a peer gets after a partial answer to bring forwarded answers."""
+"""Time for which a peer keeps its slot while it forwards."""
 MOST_PARTS = 2
 """An answer has the sender's own results, then forwarded ones."""
 _SETTLED_ANSWERS = 2
-"""After this many answers in a row without a change, stop waiting for overdue peers."""
+"""After this many answers in a row without a change, the top has settled."""
 _MOST_SETTLED = 4
 """Upper limit of the unchanged answers in a row that are needed to stop asking."""
 _LEFT_OVER = 1
@@ -42,7 +42,7 @@ class TopChanged:
 
 @value_class
 class Finished:
-    """The query ended. It is `complete` if every asked peer that might add something answered."""
+    """The query ended. It is `complete` if every asked peer answered."""
 
     complete: bool
 
@@ -55,14 +55,8 @@ class FanOut:
     """The fan-out of one query. Times are milliseconds of a monotonic clock.
 
     It asks the best peers first, AT_ONCE at a time. The caller computes scores from signed records. The query
-    ends when:
-    - all peers have answered;
-    - the rest are overdue, and two answers in a row changed nothing;
-    - the rest are overdue, no answer changed anything, and their summaries are all stored; or
-    - the overdue peers have had twice their timeout.
-
-    Without results it waits up to NOBODY_YET_MS for a first answer. Peers that can confirm phrases get
-    CONFIRMING_MS.
+    ends when all asked peers have answered or failed, but for those with `silences`. The caller has the
+    deadline, and calls `stop` then.
     """
 
     limit: int
@@ -117,7 +111,7 @@ class FanOut:
         return effects + self._go_on(now)
 
     def confirm(self, unconfirmed: Collection[AuthorId]) -> None:
-        """Wait for phrase confirmations only from these authors.
+        """Ask for phrase confirmations only from these authors.
 
         Call this before reporting the answer that confirmed the others.
         """
@@ -129,6 +123,7 @@ class FanOut:
         if asked is None or asked.state is not State.WAITED_FOR or self.finished:
             return []
         asked.state = State.FAILED
+        self._nodes += 1
         return self._go_on(now)
 
     def tick(self, now: float) -> list[Effect]:
@@ -147,10 +142,8 @@ class FanOut:
         waited_for = self._waited_for()
         if self.finished or not waited_for:
             return None
-        patience = self._patience
-        times = [*map(patience.overdue_at, waited_for), *map(patience.due, waited_for)]
-        times.append(patience.give_up_at(waited_for))
-        return min((time for time in times if time > now), default=now)
+        times = map(self._patience.overdue_at, waited_for)
+        return min((time for time in times if time > now), default=now + NOBODY_YET_MS)
 
     def top(self) -> list[Cid]:
         """Return the ids of the best `limit` documents so far."""
@@ -184,81 +177,65 @@ class FanOut:
 
     def _go_on(self, now: float) -> list[Effect]:
         effects = self._ask_more(now)
-        waited_for = self._waited_for()
-        all_late = all(now >= self._patience.due(asked) for asked in waited_for)
-        # Unless all are late, each candidate either finds a free slot or has no budget.
-        if (all_late and self._is_settled(waited_for)) or now >= self._patience.give_up_at(waited_for):
+        if all(asked.candidate.silences for asked in self._waited_for()):
             self.finished = True
-            effects.append(Finished(complete=self._is_complete()))
+            effects.append(Finished(complete=self.answers == self.asked))
         return effects
 
     def _ask_more(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
-        # A peer that is awaited only for a confirmation takes no slot.
-        on_time = sum(now < self._patience.overdue_at(asked) for asked in self._waited_for())
-        failed = sum(asked.state is State.FAILED for asked in self._asked.values())
+        awaited = (asked for asked in self._waited_for() if not asked.candidate.silences)
+        on_time = sum(now < self._patience.overdue_at(asked) for asked in awaited)
         if self._unchanged >= _SETTLED_ANSWERS:
             self._waiting = [
                 candidate for candidate in self._waiting if self._may_be_worth_it(candidate, now)
             ]
-        while self._waiting and on_time < AT_ONCE and len(self._asked) - failed < self.budget.nodes:
-            candidate = self._waiting.pop(0)
+        for candidate in list(self._waiting):
+            # No answer can make a peer with other authors needless, so it waits for no slot.
+            if self._nodes <= 0 or (on_time >= AT_ONCE and not candidate.beyond):
+                continue
+            self._waiting.remove(candidate)
             self._asked[candidate.device] = AskedPeer(candidate, now)
-            on_time += 1
-            budget = self._budget_of_next()
+            on_time += not candidate.silences
+            budget = self._budget_of(candidate)
             self._nodes -= 1 + budget.nodes
             effects.append(AskPeer(candidate.device, budget))
         return effects
 
-    def _budget_of_next(self) -> Budget:
+    def _budget_of(self, candidate: PeerCandidate) -> Budget:
         """Return the next peer's budget.
 
         With a full top and more than AT_ONCE peers, none may forward until an answer changes the top. Each
-        later peer may then ask one node from the unspent budget.
+        later peer may then ask one node from the unspent budget. The first peers with other authors
+        always may, so that the query goes on beyond any number of peers.
         """
         whole = self.budget.divided(self._parts)
         enough = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
-        if enough:
+        if enough and not candidate.beyond:
             return Budget(0, whole.bytes, 0)
         left = max(1, min(len(self._waiting) + 1, self._nodes))
-        share = max(0, self._nodes // left - 1)
-        return replace(whole, nodes=max(whole.nodes, min(_LEFT_OVER, share)))
+        is_first = candidate.beyond and sum(one.candidate.beyond for one in self._asked.values()) <= AT_ONCE
+        share = _LEFT_OVER if is_first else min(_LEFT_OVER, self._nodes // left - 1)
+        return replace(whole, nodes=min(max(whole.nodes, share), self._nodes - 1))
 
     def _may_be_worth_it(self, candidate: PeerCandidate, now: float) -> bool:
         """Tell whether a peer may still change or confirm a top that has settled."""
         if now < self._patience.confirming_until and self._patience.may_confirm(candidate):
             return True
-        if candidate.distance is None:
-            # Strangers answer only with their own items, so other answers predict nothing.
+        if candidate.distance is None or candidate.beyond:
+            # They answer with other people's items, so other answers predict nothing.
             return candidate.unknown
         # Near peers hold much the same records. Each answer that changed the top suggests that more is
         # missing. While the top is not full, any missing match would enter it.
         enough = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MOST_SETTLED)
         return candidate.unknown and not (enough and len(self.scores) >= self.limit)
 
-    def _is_settled(self, waited_for: list[AskedPeer]) -> bool:
-        """Tell whether the query may end without overdue peers."""
-        if not self.scores and not self.answers:
-            # Without results a first answer is worth the wait, except from peers that were silent last time.
-            return all(asked.candidate.silences for asked in waited_for)
-        return self._unchanged >= _SETTLED_ANSWERS or not any(map(self._may_surprise, waited_for))
 
-    def _is_complete(self) -> bool:
-        missing = [asked for asked in self._asked.values() if asked.state is not State.ANSWERED]
-        return not any(
-            self._may_surprise(asked) or self._patience.may_confirm(asked.candidate) for asked in missing
-        )
-
-    def _may_surprise(self, asked: AskedPeer) -> bool:
-        # An answer that changed the top shows that not all summaries have arrived.
-        return asked.candidate.unknown or self._changes > 0
-
-
-def _order(candidate: PeerCandidate) -> tuple[int, float, bool, int, float, bytes]:
+def _order(candidate: PeerCandidate) -> tuple[int, float, int, int, float, bytes]:
     return (
         candidate.silences,
         -candidate.promise,
-        not candidate.unknown,
+        -candidate.unknown - candidate.beyond,
         99 if candidate.distance is None else candidate.distance,
         candidate.rtt_ms or 0.0,
         candidate.device,

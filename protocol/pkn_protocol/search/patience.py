@@ -1,4 +1,7 @@
-"""Timeouts for the answers of peers (SPEC, Search)."""
+"""Estimates of when a peer's answer is overdue, so that the next peer is asked (SPEC, Search).
+
+A query no longer ends by `due`, `give_up_at` or `slow`. They stay because they were released.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +38,10 @@ class PeerCandidate:
     - `promise`: the sum of local scores of documents that it probably holds.
     - `unknown`: it may hold items whose summaries are missing locally.
     - `rtt_ms`: None until measured.
-    - `silences`: recent queries in a row that it left unanswered.
+    - `silences`: recent queries that it left unanswered. With any, it is asked but not awaited.
     - `confirms`: it probably has texts needed to confirm phrases.
     - `slow`: its last confirmation delayed a query.
+    - `beyond`: it knows authors beyond the asker's horizon, of whom summaries say nothing.
     """
 
     device: DeviceId
@@ -49,6 +53,7 @@ class PeerCandidate:
     silences: int = 0
     confirms: bool = False
     slow: bool = False
+    beyond: bool = False
 
 
 class State(Enum):

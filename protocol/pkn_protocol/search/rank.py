@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import field, replace
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
@@ -45,6 +45,8 @@ MUCH_STEMS = 256
 COMMENT_SHARE = 0.5
 """Largest weight of a word in a comment, relative to a word in the item's text."""
 DEFAULT_WEIGHTS = Weights()
+PASSER_BY = 1e-9
+"""Factor for a stranger whom no friend stands behind. It is below the ratio of any two text scores."""
 _NEITHER, _BEST = 3, 5
 """The neutral and the best rating."""
 _AGELESS = frozenset({"page", "file"})
@@ -60,6 +62,10 @@ class Rank:
     freshness: float
     claim: float = 1.0
     ratings: float = 1.0
+
+    @property
+    def is_passer_by(self) -> bool:
+        return self.claim <= PASSER_BY
 
     @property
     def score(self) -> float:
@@ -114,6 +120,24 @@ def rank(
     days = max(0, now - min(claimed, received)) / DAY_MS
     fresh = 1.0 - weights.age_share * (1.0 - 0.5 ** (days / weights.half_life_days))
     return Rank(text, by_distance, crowd, fresh, claim, rated)
+
+
+def as_passer_by(stranger: Rank, weights: Weights) -> Rank:
+    """Put a stranger's hit below all others, unless the reader has raised the weight of strangers."""
+    is_raised = weights.distance[None] > DEFAULT_WEIGHTS.distance[None]
+    return stranger if is_raised else replace(stranger, claim=stranger.claim * PASSER_BY)
+
+
+def as_supplied(stranger: Rank, distance: int, weight: float, weights: Weights) -> Rank:
+    """Rank a stranger's hit as if its supplier, of that distance and weight, vouched for the author.
+
+    A weight of strangers that the reader has lowered holds for it too.
+    """
+    least, further = weights.distance[None], max(distance, 1) + 1
+    is_lowered = least < DEFAULT_WEIGHTS.distance[None]
+    factor = least if is_lowered else max(least, weights.distance.get(further, least))
+    crowd = _crowd(factor, further, weight * HANDED_ON, weights)
+    return replace(stranger, distance=factor, crowd=crowd, claim=1.0)
 
 
 def claims_much(record: Record) -> bool:

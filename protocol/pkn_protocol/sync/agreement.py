@@ -66,6 +66,10 @@ class Agreement:
         """Whether both sides have sent their wants."""
         return self.number > 0 and self.peer.number > 0 and not self.peer.partial
 
+    @property
+    def wants_others(self) -> bool:
+        return not self.ready or not self.peer.floors.keys() <= self._authors.keys()
+
     def tell(self, wanted: Wanted) -> list[Want]:
         """Return the messages that update the peer on this side's want."""
         if self.number and wanted == self.wanted:

@@ -163,6 +163,11 @@ class SyncNode:
         session = _open(self._sessions, conn)
         return session is not None and session.brings(author)
 
+    def wants_others(self, conn: ConnectionId) -> bool:
+        """Tell whether the peer may want authors whom this side does not."""
+        session = _open(self._sessions, conn)
+        return session is None or session.wants_others
+
     def is_catching_up(self, conn: ConnectionId) -> bool:
         """Tell whether records of the peer may still be missing."""
         session = _open(self._sessions, conn)

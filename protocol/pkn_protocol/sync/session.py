@@ -242,6 +242,10 @@ class Session:
         """Tell whether both sides want an author."""
         return self._agreement.is_common(author)
 
+    @property
+    def wants_others(self) -> bool:
+        return self._agreement.wants_others
+
     def may_have(self, record: RecordFacts) -> bool:
         return self._agreement.may_have(record)
 

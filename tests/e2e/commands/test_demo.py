@@ -28,6 +28,7 @@ STEPS = {
     "Ada and Bruno trust each other": ("Bruno", "Chiara", "trusted"),
     "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Chiara"),
     "Bruno's note on the kingfisher is for those": ("in none of Chiara's",),
+    "Bea works elsewhere, and only Chiara knows her": ("~Bea (claimed) · through Chiara", "behind the panel"),
     "Chiara asks a question, and Ada answers": ("1 answer", "They keep the air close to the ball"),
     "Bruno edits a page of Ada's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
     "Ada founds a team": ("pkn invite --team aero", "pkn join PKN"),

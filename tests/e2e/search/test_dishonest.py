@@ -14,7 +14,6 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Retraction
-from pkn_protocol.search import patience
 from pkn_protocol.text.analysis import analyse
 from pknd.network.channel.connection import Connection
 from pknd.storage.store.index.doubted_authors import all_doubted
@@ -26,13 +25,6 @@ from tests.support.settling import settle
 from tests.support.titles import found_titles
 
 MINUTE = 60_000
-
-
-@pytest.fixture(autouse=True)
-def long_patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    """On a busy machine an answer may take more than a second."""
-    monkeypatch.setattr(patience, "NOBODY_YET_MS", 20_000.0)
-    monkeypatch.setattr(patience, "CONFIRMING_MS", 20_000.0)
 
 
 async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path) -> None:
@@ -62,39 +54,10 @@ async def test_who_is_silent_does_not_hold_what_others_behind_a_forwarder_know(t
             await daemon.social.people.trust(did_key(one.party.author), petname=one.party.name)
         knowing.records = [knowing.note("Turbulence there", time=ann.now() - 60)]
         silent.party.answer = never
-        async with asyncio.timeout(20):
-            hits = await asked(link, number=1)
+        asking = asyncio.create_task(asked(link, number=1))
+        await settle(13)
+        hits = await asking
         assert [hit.id for hit in hits] == [record.id for record in knowing.records]
-
-
-@pytest.mark.slow
-async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold_the_next(
-    tmp_path: Path,
-) -> None:
-    ann, near, prompt = Inside("Ann", tmp_path), Liar("near"), Liar("prompt")
-    async with ann.running() as daemon, linked(near, daemon) as link, linked(prompt, daemon):
-        for one in (near, prompt):
-            await daemon.social.people.trust(did_key(one.party.author), petname=one.party.name)
-        payload = Payload("text/plain", 5000, raw_cid(b"what nobody gives away"))
-        note = near.note("Notes", time=ann.now() - 60, words="turbulence grows", payload=payload)
-        await near.push(link, [note])
-        await taken(ann, note)
-
-        async def late(_link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
-            await asyncio.sleep(0.3)  # what it is about: longer than an answer takes, and less than is waited
-            yield m.Answers((m.AnswerHit(note.id, 1, "", (), False),), asked=1)
-
-        async def answered() -> tuple[int, float]:
-            request = QueryRequest(query='"turbulence grows"', scope=Scope.EVERYONE, timeout_ms=60_000)
-            last = [update async for update in daemon.library.queries.query(request)][-1].result
-            assert [(hit.title, hit.confirmed) for hit in last.hits] == [("Notes", False)]
-            return last.peers_answered, last.elapsed_ms
-
-        near.party.answer = late
-        assert (await answered())[0] == 2
-        near.party.answer = never
-        answers, took = await answered()
-        assert answers == 1 and took < patience.CONFIRMING_MS
 
 
 async def never(_link: Connection, _message: m.Message) -> AsyncIterator[m.Message]:
@@ -118,7 +81,7 @@ async def asked(link: Connection, *, number: int) -> list[m.AnswerHit]:
         nodes=32,
         most_bytes=65536,
         hops=2,
-        timeout_ms=MINUTE,
+        timeout_ms=20_000,
         seen=(),
     )
     hits: list[m.AnswerHit] = []

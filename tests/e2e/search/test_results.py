@@ -104,7 +104,7 @@ async def test_each_factor_is_shown_and_its_weight_is_a_setting(tmp_path: Path) 
         before = usual["Turbulence there"].explain
         assert before is not None
         assert list(before) == ["text", "distance", "crowd", "ratings", "freshness", "claim"]
-        assert (before["distance"], before["crowd"], before["claim"]) == (0.6, 1.0, 1.0)
+        assert (before["distance"], before["crowd"], before["claim"]) == (0.6, 1.0, 1e-9)
         await ann.config.set("rank_stranger", "0.3")
         await ann.config.set("rank_age", "0.8")
         after = (await hits())["Turbulence there"].explain

@@ -97,6 +97,5 @@ def test_with_five_of_eight_silent_the_first_ten_are_the_same(tmp_path: Path) ->
         with silent(others[:SILENT]):
             some = asked(asker, "horizon")
             assert ids(some) == ids(trusted)
-            # Of people within the horizon everything that counts is here: nothing is missing.
-            assert some["complete"] is True
+            assert not some["complete"] and {one.name for one in others[:SILENT]} <= set(some["silent"])
             assert some["peers_answered"] <= PEOPLE - SILENT

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -10,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.control.query import ENOUGH_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import MOST_NODES, Budget, SeenQueries
 from pkn_protocol.search.fanout import (
@@ -20,10 +20,7 @@ from pkn_protocol.search.fanout import (
     Finished,
     TopChanged,
 )
-from pkn_protocol.search.patience import CONFIRMING_MS, LEAST_PATIENCE_MS, PeerCandidate
-
-_SLACK = 1.15
-"""What those who may know something new are given beyond the time that others' answers explain."""
+from pkn_protocol.search.patience import PeerCandidate
 
 
 def cid(number: int) -> Cid:
@@ -43,10 +40,12 @@ def peer(
     distance: int | None = 1,
     silences: int = 0,
     confirms: bool = False,
-    slow: bool = False,
+    beyond: bool = False,
 ) -> PeerCandidate:
     author = AuthorId(number.to_bytes(32, "little"))
-    return PeerCandidate(device(number), author, distance, promise, unknown, rtt_ms, silences, confirms, slow)
+    return PeerCandidate(
+        device(number), author, distance, promise, unknown, rtt_ms, silences, confirms, beyond=beyond
+    )
 
 
 @dataclass
@@ -91,7 +90,10 @@ def play(
         wake = fan.wake_at(now)
         assert wake is not None, "while it is not finished it says when to wake it"
         due.sort()
-        if due and due[0][0] <= wake:
+        if min([wake, *(time for time, _ in due)]) > ENOUGH_MS:
+            now = ENOUGH_MS
+            carry_out(fan.stop())
+        elif due and due[0][0] <= wake:
             now, answering = due.pop(0)
             carry_out(fan.answered(answering, (answers or {}).get(answering, {}), now))
         else:
@@ -110,13 +112,11 @@ def test_it_ends_when_the_last_one_has_answered() -> None:
     assert (outcome.took_ms, outcome.complete, len(outcome.asked)) == (9.0, True, 8)
 
 
-@pytest.mark.parametrize(("found", "silences", "took"), [(0, 0, 300.0), (1, 0, 25.0), (0, 1, 25.0)])
-def test_with_nothing_found_the_first_answer_is_waited_for(found: int, silences: int, took: float) -> None:
-    # All that the peer wrote is here, yet it may know somebody who has it.
-    fan = FanOut(10, {cid(number): 1.0 for number in range(found)})
-    outcome = play(fan, [peer(1, silences=silences)], {device(1): 300.0}, {device(1): {cid(9): 1.0}})
-    assert outcome.took_ms == took
-    assert (cid(9) in fan.top()) is (took == 300.0)
+def test_a_slow_friend_is_awaited_whatever_this_disk_and_the_others_have() -> None:
+    fan = FanOut(10, {cid(number): 1.0 for number in range(10)})
+    delays = {device(0): 1.0, device(1): 2.0, device(2): 900.0}
+    outcome = play(fan, [*map(peer, range(3))], delays, {device(2): {cid(99): 2.0}})
+    assert (outcome.took_ms, outcome.complete, fan.top()[0]) == (900.0, True, cid(99))
 
 
 def test_the_best_peers_are_asked_first() -> None:
@@ -133,165 +133,33 @@ def test_the_best_peers_are_asked_first() -> None:
     assert outcome.asked == [device(number) for number in (5, 4, 3, 6, 7, 2, 1)]
 
 
-@pytest.mark.parametrize("silences", [0, 1])
-@pytest.mark.parametrize("unknown", [False, True])
-@pytest.mark.parametrize("seed", range(5))
-def test_five_silent_peers_among_eight_cost_at_most_a_fifth_more_time(
-    seed: int, unknown: bool, silences: int
-) -> None:
-    chance = random.Random(seed)
-    hits = {cid(number): 10.0 - number for number in range(12)}
-    delays = {device(number): chance.uniform(20, 40) for number in range(8)}
-    delays[device(7)] = 40.0
-
-    def peers(silences: int) -> list[PeerCandidate]:
-        return [peer(n, promise=1.0, unknown=unknown, silences=silences if n < 5 else 0) for n in range(8)]
-
-    full, partial = FanOut(10, dict(hits)), FanOut(10, dict(hits))
-    answered_by_all = play(full, peers(0), delays)
-    with_silence = play(partial, peers(silences), {d: delays[d] for d in map(device, (5, 6, 7))})
-    assert len(with_silence.asked) == 8
-    assert partial.top() == full.top()
-    assert with_silence.took_ms <= 1.2 * max(delays.values())
-    assert answered_by_all.took_ms <= max(delays.values())
-
-
-def test_silent_peers_hold_a_quick_query_for_the_least_patience_alone() -> None:
-    peers = [peer(number, promise=1.0) for number in range(8)]
-    outcome = play(FanOut(10, {cid(1): 1.0}), peers, {device(number): 3.0 for number in range(3)})
-    assert (outcome.took_ms, outcome.complete) == (LEAST_PATIENCE_MS, True)
-
-
-def test_who_can_confirm_a_phrase_is_waited_for_until_it_is_confirmed() -> None:
-    scores = {cid(number): 1.0 for number in range(10)}
-    peers = [peer(number, promise=10.0 - number, confirms=number == 4) for number in range(8)]
-    delays = {device(number): 400.0 if number == 4 else 3.0 for number in range(8)}
-    outcome = play(FanOut(10, dict(scores)), peers, delays)
-    assert (outcome.took_ms, outcome.complete) == (400.0, True)
-    # Silent, it holds the query for a second, and for nothing where it was silent before.
-    delays.pop(device(4))
-    outcome = play(FanOut(10, dict(scores)), peers, delays)
-    assert (outcome.took_ms, outcome.complete) == (CONFIRMING_MS, False)
-    peers[4] = peer(4, confirms=True, silences=1)
-    assert play(FanOut(10, dict(scores)), peers, delays).took_ms < LEAST_PATIENCE_MS
-    # Another has confirmed it.
-    fan = FanOut(10, dict(scores))
-    fan.start([peer(1, confirms=True), peer(2)], 0.0)
-    fan.confirm(())
-    fan.answered(device(2), {}, 3.0)
-    assert fan.tick(LEAST_PATIENCE_MS) == [Finished(complete=True)]
-
-
-@pytest.mark.parametrize("unknown", [False, True])
-@pytest.mark.parametrize("answering", [0, 1, 3])
-def test_however_many_could_confirm_a_phrase_they_hold_a_query_once(unknown: bool, answering: int) -> None:
-    """Eight at once, each held it for a second, and those who may know something new for two."""
-    peers = [peer(number, promise=99.0 - number, unknown=unknown, confirms=True) for number in range(40)]
-    delays = {device(number): 3.0 for number in range(answering)}
-    outcome = play(FanOut(10, {cid(1): 1.0}), peers, delays)
-    # A first answer of somebody who may know something new is waited for longer, on its own account.
-    until = CONFIRMING_MS if answering or not unknown else CONFIRMING_MS + 3 * LEAST_PATIENCE_MS
-    assert (outcome.took_ms, outcome.complete) == (until, False)
-    assert len(outcome.asked) == MOST_NODES, "who is waited for to confirm alone keeps nobody's place"
-
-
-def test_who_took_long_to_confirm_a_phrase_does_not_have_others_waited_for_as_long() -> None:
-    peers = [peer(number, unknown=True, promise=9.0 - number, confirms=number == 1) for number in range(8)]
-    delays = {device(0): 3.0, device(1): 900.0}
-    outcome = play(FanOut(10, {}), peers, delays, {device(1): {cid(1): 1.0}})
-    assert (outcome.took_ms, outcome.complete) == (900.0, False)
-
-
-def test_only_those_are_waited_for_whose_texts_are_not_confirmed_yet() -> None:
+def test_a_silent_peer_is_awaited_until_the_deadline() -> None:
     fan = FanOut(10, {cid(1): 1.0})
-    first, second = peer(1, confirms=True), peer(2, confirms=True)
-    fan.start([first, second, peer(3)], 0.0)
-    fan.confirm({first.author, second.author})
-    fan.answered(device(3), {}, 3.0)
-    assert fan.tick(LEAST_PATIENCE_MS) == []
-    fan.confirm({second.author})
-    assert fan.tick(30.0) == []
-    # All that it holds may be confirmed by itself, and its other texts by nobody.
-    assert fan.answered(device(2), {}, 40.0) == [Finished(complete=True)]
-    assert fan.silent() == [device(1)]
+    outcome = play(fan, [*map(peer, range(4))], {device(number): 3.0 for number in range(3)})
+    assert (outcome.took_ms, outcome.complete, fan.silent()) == (ENOUGH_MS, False, [device(3)])
 
 
-@pytest.mark.parametrize(
-    ("took", "confirming", "slow"),
-    [
-        (3.0, True, False),
-        (3.0, False, False),
-        (400.0, True, False),
-        (400.0, False, True),
-        (990.0, True, True),
-    ],
-)
-def test_who_held_a_query_to_confirm_a_phrase_does_not_hold_the_next(
-    took: float, confirming: bool, slow: bool
-) -> None:
-    fan = FanOut(10, {cid(1): 1.0})
-    one = peer(1, confirms=True)
-    fan.start([one, peer(2)], 0.0)
-    fan.answered(device(2), {}, 2.0)
-    fan.confirm(() if confirming else {one.author})
-    assert fan.answered(device(1), {}, took) == [Finished(complete=True)]
-    assert fan.slow == {device(1): slow}
-    again = FanOut(10, {cid(1): 1.0})
-    again.start([peer(1, confirms=True, slow=slow), peer(2)], 0.0)
-    again.answered(device(2), {}, 3.0)
-    again.tick(LEAST_PATIENCE_MS)
-    assert again.finished is slow
-    assert bool(again.wake_at(LEAST_PATIENCE_MS) == CONFIRMING_MS) is not slow
+@pytest.mark.parametrize("reason", ["confirms", "beyond"])
+def test_the_last_of_many_is_asked_if_no_other_can_answer_for_it(reason: str) -> None:
+    peers = [*(peer(number, promise=1.0) for number in range(20)), peer(20, **{reason: True})]
+    full = {cid(number): 1.0 for number in range(10)}
+    outcome = play(FanOut(10, full), peers, {one.device: 3.0 for one in peers})
+    assert device(20) in outcome.asked and len(outcome.asked) < 12
+
+
+@pytest.mark.parametrize("count", [9, 17, 32, 50])
+def test_a_query_goes_on_beyond_any_number_of_friends_in_one_wave(count: int) -> None:
+    peers = [peer(number, unknown=True, beyond=True) for number in range(count)]
+    full = {cid(number): 1.0 for number in range(10)}
+    outcome = play(FanOut(10, full), peers, {one.device: 3.0 for one in peers})
+    assert (outcome.took_ms, outcome.complete, len(outcome.asked)) == (3.0, True, min(count, 24))
+    assert all(one.nodes and one.hops for one in outcome.budgets[:AT_ONCE])
 
 
 def test_peers_that_were_silent_before_are_not_waited_for() -> None:
     peers = [peer(number, unknown=True, silences=int(number > 2)) for number in range(8)]
     outcome = play(FanOut(10, {cid(1): 1.0}), peers, {device(number): 3.0 for number in range(3)})
     assert (outcome.took_ms, outcome.complete) == (3.0, False)
-
-
-def test_a_distant_peer_is_waited_for_as_its_distance_explains() -> None:
-    far = peer(9, unknown=True, rtt_ms=150.0)
-    near = [peer(number, unknown=True) for number in range(3)]
-    delays = {device(number): 5.0 for number in range(3)}
-    outcome = play(FanOut(10, {}), [*near, far], delays | {device(9): 320.0}, {device(9): {cid(1): 1.0}})
-    assert (outcome.took_ms, outcome.complete, outcome.changes) == (320.0, True, 1)
-
-
-@pytest.mark.parametrize("unknown", [False, True])
-def test_silent_peers_far_away_cost_no_more_than_their_answers_would_have(unknown: bool) -> None:
-    """Four round trips were 2.9 times the time of a query that all answer."""
-    peers = [peer(number, unknown=unknown, rtt_ms=100.0) for number in range(8)]
-    usual = 220.0 if unknown else 120.0
-    hits = {cid(1): 1.0}
-    everybody = play(FanOut(10, hits), peers, {device(number): usual for number in range(8)})
-    some = play(FanOut(10, hits), peers, {device(number): usual for number in range(3)})
-    assert (everybody.took_ms, everybody.complete) == (usual, True)
-    assert some.took_ms <= _SLACK * usual
-    assert some.complete is not unknown
-
-
-def test_near_answers_end_a_query_that_only_far_and_silent_peers_hold() -> None:
-    near = [peer(number) for number in range(3)]
-    far = [peer(number, rtt_ms=100.0) for number in range(3, 8)]
-    outcome = play(FanOut(10, {cid(1): 1.0}), near + far, {device(number): 31.0 for number in range(3)})
-    assert (outcome.took_ms, outcome.complete) == (130.0, True)
-
-
-def test_while_answers_change_the_top_the_others_get_more_time() -> None:
-    peers = [peer(number, unknown=True) for number in range(3)]
-    answers = {device(number): {cid(number): 1.0} for number in range(3)}
-    delays = {device(0): 5.0, device(1): 6.0, device(2): LEAST_PATIENCE_MS + 20}
-    fan = FanOut(10, {})
-    outcome = play(fan, peers, delays, answers)
-    assert (outcome.complete, len(fan.top())) == (True, 3)
-
-
-def test_a_surprise_makes_the_silence_of_peers_thought_to_be_known_count() -> None:
-    peers = [peer(number) for number in range(3)]
-    surprised = play(FanOut(10, {}), peers, {device(0): 1.0}, {device(0): {cid(1): 1.0}})
-    assert surprised.complete is False
-    assert play(FanOut(10, {}), peers, {device(0): 1.0}).complete is True
 
 
 def test_if_nobody_answers_it_ends_and_says_that_it_is_not_complete() -> None:
@@ -440,7 +308,7 @@ candidates = st.builds(
     distance=st.none() | st.integers(1, 3),
     silences=st.integers(0, 3),
     confirms=st.booleans(),
-    slow=st.booleans(),
+    beyond=st.booleans(),
 )
 
 
@@ -465,6 +333,8 @@ def test_whatever_peers_do_a_query_ends_within_its_bounds(
     assert set(outcome.asked) <= {candidate.device for candidate in peers}
     assert outcome.complete is not None
     assert len(fan.top()) <= 10
+    assert sum(1 + one.nodes for one in outcome.budgets) <= MOST_NODES
+    assert outcome.complete is (fan.answers == fan.asked)
     assert set(outcome.asked[:AT_ONCE]) >= set(outcome.asked[: min(AT_ONCE, len(peers))])
 
 

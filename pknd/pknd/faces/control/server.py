@@ -20,6 +20,7 @@ from pknd.base.advice import PROGRAM, in_words
 from pknd.base.errors import DomainError
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
+from pknd.faces.control.opening import opening_results
 from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
@@ -91,7 +92,9 @@ def bind(path: Path) -> ControlListener:
 
 
 def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
-    application = web.Application(middlewares=[own_user_only, errors_as_json], client_max_size=0)
+    application = web.Application(
+        middlewares=[own_user_only, errors_as_json, opening_results(services.copies)], client_max_size=0
+    )
     application.on_response_prepare.append(partial(_add_headers, services))
     bind_all(Router(application, acts, streams), services)
     return application

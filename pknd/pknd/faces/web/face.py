@@ -121,6 +121,8 @@ class Near:
             met_in=() if person is None else person.met_in,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
+        if item.through and item.trust is Trust.NONE and by.far > 1:
+            return replace(by, note=f"through {item.through}")
         return former_member(by, item.audience) if item.author_left and item.trust is Trust.NONE else by
 
     def writer(self, item: ItemSummary) -> Speaker:

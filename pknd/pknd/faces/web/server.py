@@ -13,6 +13,7 @@ from pkn_protocol.control.items import MOST_COPIED_BYTES
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.acts import Acts
+from pknd.faces.control.opening import opening_results
 from pknd.faces.control.replies import explained
 from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
@@ -128,7 +129,13 @@ def all_routes() -> list[web.RouteDef]:
 
 def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteDef]) -> web.Application:
     """Put routes and the static files behind a guard."""
-    middlewares = [guard, sidebar.with_sidebar, _errors_as_views, inbox.counted]
+    middlewares = [
+        guard,
+        sidebar.with_sidebar,
+        _errors_as_views,
+        inbox.counted,
+        opening_results(face.services.copies),
+    ]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
     made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)
     made.cleanup_ctx.append(folders.keep_runs)

@@ -73,10 +73,14 @@ class ContentReader:
             self._waited.append(held.record.id)
         return is_there
 
+    def problem(self, held: Held) -> str:
+        """Say why a go-between did not bring an item's content, if one was asked."""
+        return self._fetcher.problems.get(held.record.id, "")
+
     async def need(self, held: Held, timeout_s: float) -> None:
         """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
         if not await self.bring(held, timeout_s):
-            raise _unreachable(None)
+            raise _unreachable(None, self.problem(held))
 
     async def payload(
         self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
@@ -180,7 +184,7 @@ class ContentReader:
                         spoiled = walk.wanted.cid in files.spoiled
                         if author_lacks and lost is None and not spoiled:
                             raise await self._changed_by_author(held)
-                        raise _unreachable(lost, spoiled=spoiled)
+                        raise _unreachable(lost, self.problem(held), spoiled=spoiled)
                     let_go.add(walk.wanted.cid)
         except OriginalChanged as error:
             raise DomainError("original-changed", str(error), _PUT_BACK) from error
@@ -234,7 +238,7 @@ class ContentReader:
             yield wanted.offset // BLOCK_BYTES, block
 
 
-def _unreachable(lost: OriginalChanged | None, *, spoiled: bool = False) -> DomainError:
+def _unreachable(lost: OriginalChanged | None, reason: str = "", *, spoiled: bool = False) -> DomainError:
     if spoiled:
         problem = "this disk has damaged a part of the content, and no connected computer has it"
         return DomainError(
@@ -245,7 +249,7 @@ def _unreachable(lost: OriginalChanged | None, *, spoiled: bool = False) -> Doma
         return DomainError("original-changed", problem, _PUT_BACK)
     return DomainError(
         ErrorCode.UNREACHABLE,
-        "no connected computer has the content",
+        reason or "no connected computer has the content",
         Notice("try again when its author is connected", NextStep(Step.LIST_PEERS)),
     )
 

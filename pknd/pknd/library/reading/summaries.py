@@ -21,6 +21,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.supplied import copy_of
 
 
 @value_class
@@ -51,6 +52,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
     have = item.payload is None or is_complete(db, held.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
     wording = state.wording if state.is_current(record.id) else wording_of(record)
+    copy = None if record.audience or record.author in view.near else copy_of(db, record.item_id)
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
@@ -75,7 +77,14 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         verdicts=verdicts_on(db, held, view),
         begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
+        through=supplier_name(view, copy.supplier) if copy else None,
+        unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
+
+
+def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
+    """Name the go-between of an item. A stranger is none: his name would lend the item weight."""
+    return view.called(supplier) if supplier in view.near else None
 
 
 def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> Contributor | None:

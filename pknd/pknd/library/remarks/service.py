@@ -59,6 +59,7 @@ from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.supplied import copy_of
 
 RATINGS = range(1, 6)
 _TITLE_CHARS = 60
@@ -351,6 +352,14 @@ class Remarks:
             body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
             await asyncio.to_thread(check_secret, text, readers)
         warnings = note_on_hidden(len(hidden))
+        copy = (
+            await self._env.store.read(lambda db: copy_of(db, held.record.item_id))
+            if readers == PUBLIC
+            else None
+        )
+        if copy and copy.author != copy.supplier:
+            author, supplier = map(self._people.view.called, (copy.author, copy.supplier))
+            warnings += (f"this is public: {supplier} sees it, but {author} may never get it",)
         if isinstance(body, Comment):
             keys, unreached = await self._env.store.read(
                 partial(comment_mentions, view=self._people.view, item=held.record.item_id, text=body.text)

@@ -30,6 +30,7 @@ from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.remarks.views import comments_of
 from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.local import LocalHit, rank_of
+from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView
@@ -116,7 +117,7 @@ def with_commented(
                 rank_weights,
                 asked_in_vain=False,
             )
-            by_id[held.record.id] = replace(hit, rank=rank)
+            by_id[held.record.id] = replace(hit, rank=Outsiders(db, view, rank_weights).ranked(rank, held))
     return list(by_id.values()), found
 
 

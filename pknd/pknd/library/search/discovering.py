@@ -24,6 +24,7 @@ from pknd.library.references import find_item
 from pknd.library.search.compounds import with_parted
 from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.meaning.service import Meaning
+from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts
 from pknd.library.search.understanding import Understood, understand
@@ -208,6 +209,7 @@ class Discovering:
             weights=view.weights,
             colleagues=view.colleagues,
             index=index,
+            outsiders=Outsiders(db, view, self._config.config.rank_weights),
             rank_weights=rank_weights or self._config.config.rank_weights,
         )
         hits = with_parted(db, ranked(), understood.parted, query, statistics, ranked)

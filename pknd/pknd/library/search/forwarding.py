@@ -2,32 +2,25 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing
 from dataclasses import replace
-
-from cachetools import FIFOCache
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pkn_protocol.search.documents import text_score
-from pkn_protocol.search.fanout import FORWARDED_MS
-from pknd.library.search.peer_query import PeerHit, ask_peer, query_of, seen_hash
+from pknd.library.search.peer_query import PeerHit, query_of, seen_hash
 from pknd.library.search.query_filters import taken_back
+from pknd.library.search.recent_hits import RecentHits, Supply, add_supplies
+from pknd.library.search.waiting import Round, Silences
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
+from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
-MOST_PASSED_ON = 2000
-"""Maximum number of forwarded records kept in memory for the asking peer to fetch: about 2 MiB."""
-_PATIENCE_S = 0.8 * FORWARDED_MS / 1000
-"""Deadline for further peers once one has answered, counted from the start of forwarding. Their answers go to
-the asker in one message, so waiting past the asker's deadline would lose them all."""
 _TIME_SHARE = 0.6
 """Share of the asker's timeout that is given to the peers to which the query is forwarded."""
 
@@ -43,26 +36,23 @@ class Forwarder:
         env: Environment,
         people: CurrentView,
         network: Network,
+        sync: Sync,
+        silences: Silences,
+        recent: RecentHits,
     ) -> None:
         self._env = env
         self._people = people
         self._network = network
         self._seen = SeenQueries()
-        self._passed_on: FIFOCache[Cid, tuple[bytes, bytes]] = FIFOCache(MOST_PASSED_ON)
+        self._sync = sync
+        self._silences = silences
+        self._recent = recent
 
-    def passed_on(self, cid: Cid) -> tuple[bytes, bytes] | None:
-        """Return a hit of a recently forwarded query, for the asker to fetch, or None if it is not cached.
-
-        The result is the encoded record, and the encoded record that ties its signing device to its author.
-        """
-        return self._passed_on.get(cid)
-
-    async def forward(self, connection: Connection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
-        """Forward a query to other peers. Return their hits, and the number of peers asked."""
-        others = self._others(connection, ask)
-        if not others or not self._seen.is_new(ask.query_id):
-            return [], 0
-        budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped().divided(len(others))
+    async def forward(self, others: Sequence[Connection], ask: m.Ask) -> m.Answers:
+        """Forward a query to as many of `others` as its budget allows, and return their best hits."""
+        whole = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
+        others, is_cut = others[: whole.nodes], len(others) > whole.nodes
+        budget = whole.divided(len(others))
         seen = sorted({*ask.seen, *(seen_hash(other.peer.device, ask.query_id) for other in others)})
         message = replace(
             ask,
@@ -72,11 +62,15 @@ class Forwarder:
             seen=tuple(seen[: m.MOST_SEEN]),
             timeout_ms=max(1, int(ask.timeout_ms * _TIME_SHARE)),
         )
-        heard = await self._heard(others, message)
+        with closing(Round(self._env, self._silences, message.timeout_ms)) as round_:
+            for other in others:
+                round_.ask(other, message)
+            heard, supplies = await self._collect(round_, message.timeout_ms / 1000)
         hits: dict[Cid, m.AnswerHit] = {}
         # In a thread: there may be hundreds of sketches to decode.
         for found, score in await self._env.store.read(lambda db: _scored(db, heard, ask)):
-            self._keep(found)
+            if found.record.id not in supplies:
+                continue
             passage = found.passage
             hits[found.record.id] = m.AnswerHit(
                 found.record.id,
@@ -86,31 +80,29 @@ class Forwarder:
                 confirmed=found.confirmed,
             )
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
-        return ordered[: ask.limit], len(others)
+        self._recent.update({hit.id: supplies[hit.id] for hit in ordered[: ask.limit]})
+        return m.Answers(tuple(ordered[: ask.limit]), len(others), partial=not round_.is_complete, cut=is_cut)
 
-    async def _heard(self, others: Sequence[Connection], message: m.Ask) -> list[PeerHit]:
-        """Ask `others` and collect their hits. After the first answer, wait only briefly for slow peers."""
-        began = self._env.monotonic()
-        waiting = {asyncio.create_task(self._ask(other, message)) for other in others}
-        heard: list[PeerHit] = []
-        left: float | None = None
+    async def _collect(self, round_: Round, seconds: float) -> tuple[list[PeerHit], dict[Cid, Supply]]:
+        deadline, heard, supplies = self._env.monotonic() + seconds, list[PeerHit](), dict[Cid, Supply]()
         try:
-            while waiting:
-                done, waiting = await asyncio.wait(waiting, timeout=left, return_when=asyncio.FIRST_COMPLETED)
-                if not done:
-                    break
-                heard += [one for task in done for one in task.result()]
-                left = max(0.0, began + _PATIENCE_S - self._env.monotonic())
-        finally:
-            for task in waiting:
-                task.cancel()
-            await asyncio.gather(*waiting, return_exceptions=True)
-        return heard
+            while round_.awaited:
+                connection, part = await round_.next_part(deadline - self._env.monotonic())
+                if part is not None:
+                    heard += part.hits
+                    add_supplies(supplies, part, connection, self._people.view)
+        except TimeoutError:
+            round_.give_up()
+        return heard, supplies
 
-    def _others(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
-        if ask.hops <= 0 or ask.nodes <= 0:
-            return ()
+    def choose_peers(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
+        """List the peers that a query has not reached, first those who know other authors.
+
+        A stranger's query goes to none. Otherwise any stranger could send queries to all of the user's peers.
+        """
         near, asked = self._people.view.near, set(ask.seen)
+        if ask.hops <= 0 or connection.peer.author not in near or not self._seen.is_new(ask.query_id):
+            return ()
         others = [
             other
             for device, other in self._network.connections.items()
@@ -118,20 +110,7 @@ class Forwarder:
             and other.peer.author in near
             and seen_hash(device, ask.query_id) not in asked
         ]
-        return sorted(others, key=lambda other: other.rtt_ms or 0.0)[: ask.nodes]
-
-    async def _ask(self, connection: Connection, message: m.Ask) -> list[PeerHit]:
-        found: list[PeerHit] = []
-        with suppress(ConnectionClosed, TimeoutError):
-            async for part, _ in ask_peer(
-                self._env, connection, message, timeout_s=message.timeout_ms / 1000
-            ):
-                found += part
-        return found
-
-    def _keep(self, found: PeerHit) -> None:
-        if found.device_block:
-            self._passed_on[found.record.id] = (found.record.block, found.device_block)
+        return sorted(others, key=lambda one: (not self._sync.knows_others(one), one.rtt_ms or 0.0))
 
 
 def _scored(db: sqlite3.Connection, heard: Sequence[PeerHit], ask: m.Ask) -> list[tuple[PeerHit, float]]:

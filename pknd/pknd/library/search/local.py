@@ -16,13 +16,14 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS, PASSER_BY, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
 from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.item_passages import passages_for
+from pknd.library.search.outsiders import Outsiders, has_all_words
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.strangers import LeftOut
 from pknd.library.search.texts import TextOf, no_text
@@ -48,6 +49,8 @@ NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING = 1e-9
 _MOST_BEHIND = 1000
 """Maximum number of matches with a withheld text (the author's device lacks it) to pass for better ones."""
+_MOST_PASSERS_BY = 20
+"""Best matches of passers-by that are examined for one with all the words."""
 _MOST_TEXTS = 1000
 """Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
 
@@ -161,6 +164,7 @@ def local_query(
     rank_weights: Weights = DEFAULT_WEIGHTS,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
     scored: Iterable[tuple[int, float]] | None = None,
+    outsiders: Outsiders | None = None,
 ) -> list[LocalHit]:
     """Search the local index for the user. Return the exact best `limit` hits by rank, without passages.
 
@@ -168,6 +172,8 @@ def local_query(
     `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
     trust. `withheld` maps row numbers to the ids of items that rank lower, as their author failed to supply
     the text. `scored`, if given, has (document, text score) pairs to rank instead of searching the index.
+
+    `outsiders` ranks passers-by last. The best of them with all the words may then follow as an extra hit.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -176,9 +182,14 @@ def local_query(
         else Ratings(db, {}, {}, wanted.now)
     )
 
+    passers_by: list[LocalHit] = []
+
     def standing(row: Row) -> float:
         _, block, received, *_, scope = row
         author, kind, claimed = glance_at(block)
+        if outsiders is not None and author not in outsiders.view.near and not scope:
+            is_last = len(passers_by) >= _MOST_PASSERS_BY and outsiders.passes_by(author, row[0])
+            return PASSER_BY if is_last else rank_weights.most(rated=False)
         return rank(
             1.0,
             # An upper bound: any sealed record may be one of a circle.
@@ -200,8 +211,13 @@ def local_query(
         ranked = rank_of(
             db, hit, wanted.now, distances, weights, colleagues, ratings, rank_weights, asked_in_vain=vain
         )
-        best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
-    return best.ordered()
+        ranked = outsiders.ranked(ranked, hit.held) if outsiders else ranked
+        best.enter(found := LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
+        if ranked.is_passer_by and len(passers_by) < _MOST_PASSERS_BY:
+            passers_by.append(found)
+    hits = best.ordered()
+    exact = next((hit for hit in passers_by if has_all_words(hit.held.record, query)), None)
+    return hits if exact is None or exact in hits else [*hits, exact]
 
 
 class _Best:

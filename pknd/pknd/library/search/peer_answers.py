@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
-from pkn_protocol.search.rank import rank
+from pkn_protocol.search.rank import Rank
 from pkn_protocol.text.sketch import Sketch
-from pkn_protocol.values import value_class
 from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.full_texts import vector_here
-from pknd.library.search.local import is_claim, is_withheld
+from pknd.library.search.local import LocalHit, is_withheld, rank_of
+from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.peer_query import PeerHit
 from pknd.library.search.query_filters import admits, taken_back
 from pknd.library.search.ratings import Ratings
@@ -27,23 +28,6 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 from pknd.storage.store.sources.web_pages import counted_web_page
-
-
-@value_class
-class _Match:
-    """Hit from a peer that may be shown to the user, with the inputs for its rank. `text` is its text score.
-
-    `claim` is True for possible spam: a stranger's sketch of many words, with no local text to check.
-    `withheld` is True if the author failed to supply the text. `confirmed` is True if the query's quoted
-    phrases were checked on this machine.
-    """
-
-    held: Held
-    text: float
-    claim: bool
-    withheld: bool
-    confirmed: bool
-    ratings: Sequence[tuple[float, int]]
 
 
 class PeerAnswers:
@@ -61,37 +45,25 @@ class PeerAnswers:
 
     async def scored(self, state: Findings, found: Sequence[PeerHit]) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
-        new = {one.record.id: one.record for one in found if one.record.id not in state.held}
-        view, now, weights = self._people.view, self._env.now(), self._config.config.rank_weights
+        view, now = self._people.view, self._env.now()
+        # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
+        new = {
+            one.record.id: one.record
+            for one in found
+            if one.record.id not in state.held or one.record.author not in view.near
+        }
         # In a thread: each sketch is decoded, and texts are read from the disk.
-        matches = await self._env.store.read(lambda db: self._matches(db, new, state, view, now))
-        scores = {}
+        matches = (
+            await self._env.store.read(lambda db: self._matches(db, new, state, view, now)) if new else {}
+        )
         for one in found:
-            cid = one.record.id
-            if cid in state.ranks:
+            if match := matches.get(cid := one.record.id):
+                state.enter(match.held, match.rank, one.passage, confirmed=one.confirmed or match.confirmed)
+            elif cid in state.ranks:
                 state.enter(state.held[cid], state.ranks[cid], one.passage, confirmed=one.confirmed)
-                scores[cid] = state.ranks[cid].score
-                continue
-            match = matches.get(cid)
-            if match is None:
-                continue
-            record = match.held.record
-            ranked = rank(
-                match.text,
-                distance=view.distance(record.author, record.audience),
-                weight=view.weights.get(record.author),
-                kind=record.kind,
-                claimed=record.time if record.dated is None else record.dated,
-                received=match.held.received,
-                now=now,
-                claimed_long=match.claim,
-                asked_in_vain=match.withheld,
-                ratings=match.ratings,
-                weights=weights,
-            )
-            state.enter(match.held, ranked, one.passage, confirmed=one.confirmed or match.confirmed)
-            scores[cid] = ranked.score
-        return scores
+        return {
+            one.record.id: state.ranks[one.record.id].score for one in found if one.record.id in state.ranks
+        }
 
     def _matches(
         self,
@@ -100,14 +72,21 @@ class PeerAnswers:
         state: Findings,
         view: PeopleView,
         now: int,
-    ) -> dict[Cid, _Match]:
+    ) -> dict[Cid, LocalHit]:
         """Return the records that match the query and may be shown."""
         withheld = self._withheld.records
         held = {cid: one for cid in records if (one := get(db, cid)) is not None}
         gone = taken_back(db, (record for cid, record in records.items() if cid not in held))
         ratings = Ratings(db, view.distances, view.weights, now, view.colleagues)
+        outsiders = Outsiders(db, view, weights := self._config.config.rank_weights)
         found = {}
         for cid, record in records.items():
+            supplier = supply.supplier if (supply := state.supplies.get(cid)) else None
+            if cid in state.ranks:
+                if supplier in view.near:
+                    rank = outsiders.ranked(state.ranks[cid], state.held[cid], supplier)
+                    found[cid] = LocalHit(state.held[cid], rank.text, None, False, rank)
+                continue
             one = held.get(cid) or _passing(record, now)
             if cid in gone or not (one.head and one.shown) or record.author in view.blocked:
                 continue
@@ -123,9 +102,20 @@ class PeerAnswers:
                 continue
             if state.question is not None:
                 text = state.question.text_score(db, one, text)
-            claim = is_claim(db, one, view.distances)
+            hit = LocalHit(one, text, None, bool(verdict), Rank(text, 1.0, 1.0, 1.0))
             vain = is_withheld(db, one, withheld)
-            found[cid] = _Match(one, text, claim, vain, bool(verdict), ratings.of(record))
+            rank = rank_of(
+                db,
+                hit,
+                now,
+                view.distances,
+                view.weights,
+                view.colleagues,
+                ratings,
+                weights,
+                asked_in_vain=vain,
+            )
+            found[cid] = replace(hit, rank=outsiders.ranked(rank, one, supplier))
         return found
 
 

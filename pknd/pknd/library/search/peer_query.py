@@ -33,14 +33,26 @@ _SEEN_PERSON = b"pkn query seen 1"
 class PeerHit:
     """Record from a peer's answer to a query, with a verified signature and the passage that the peer chose.
 
-    `confirmed` is True if the peer says that the text has the query's quoted phrases. `device_block` is the
-    encoded proof that the signing device belongs to the author. It is empty if `record` is already stored.
+    `confirmed` is True if the peer says that the text has the query's quoted phrases. `author_records` are
+    the `device` record behind the signature, and any profile. They are absent if `record` is stored.
     """
 
     record: Record
     passage: Passage | None
-    device_block: bytes = b""
+    author_records: tuple[Record, ...] = ()
     confirmed: bool = False
+
+
+@value_class
+class AnswerPart:
+    """A verified part of a peer's answer, with the time of its arrival and the message's flags."""
+
+    hits: Sequence[PeerHit]
+    time: int
+    is_forwarded: bool = False
+    more: bool = False
+    partial: bool = False
+    cut: bool = False
 
 
 def ask_message(
@@ -52,6 +64,7 @@ def ask_message(
     *,
     query_id: bytes,
     seen: tuple[bytes, ...],
+    timeout_ms: int,
 ) -> m.Ask:
     frequencies = statistics.frequencies
     return m.Ask(
@@ -70,7 +83,7 @@ def ask_message(
         nodes=budget.nodes,
         most_bytes=budget.bytes,
         hops=budget.hops,
-        timeout_ms=request.timeout_ms,
+        timeout_ms=timeout_ms,
         tags=wanted.tags,
         author=wanted.author,
         kind=wanted.kind,
@@ -101,8 +114,8 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 
 async def ask_peer(
     env: Environment, connection: Connection, message: m.Ask, *, timeout_s: float
-) -> AsyncGenerator[tuple[list[PeerHit], bool], None]:
-    """Ask a peer, and yield its hits in up to two parts, each with a flag for whether another may follow.
+) -> AsyncGenerator[AnswerPart, None]:
+    """Ask a peer, and yield its hits in up to two parts.
 
     The first part is from the peer's own disk, the second from its peers. Records that are not stored locally
     are fetched from the peer and verified.
@@ -117,7 +130,8 @@ async def ask_peer(
             if not isinstance(reply, m.Answers):
                 return
             more = reply.more and part < MOST_PARTS
-            yield await _found(env, connection, within_budget(reply.hits, message), timeout_s), more
+            hits = await _found(env, connection, within_budget(reply.hits, message), timeout_s)
+            yield AnswerPart(hits, env.now(), part > 1, more, reply.partial, reply.cut)
             if not more:
                 return
 
@@ -140,6 +154,8 @@ def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
 async def _found(
     env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
+    if not hits:
+        return []
     held = await env.store.read(
         lambda db: {hit.id: found.record for hit in hits if (found := get(db, hit.id)) is not None}
     )
@@ -151,15 +167,15 @@ async def _found(
         fetched = await env.store.read(lambda db: {cid: one for cid, one in sent if not is_void(db, one[0])})
     found = []
     for hit in hits:
-        record, device_block = fetched.get(hit.id) or (held.get(hit.id), b"")
+        record, author_records = fetched.get(hit.id) or (held.get(hit.id), ())
         if record is not None and isinstance(record.body, Item):
-            found.append(PeerHit(record, _passage(hit), device_block, hit.confirmed))
+            found.append(PeerHit(record, _passage(hit), author_records, hit.confirmed))
     return found
 
 
 async def _fetch_hits(
     connection: Connection, ids: Sequence[Cid], timeout_s: float
-) -> dict[Cid, tuple[Record, bytes]]:
+) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
     blocks: list[bytes] = []
     for start in range(0, len(ids), m.MOST_FETCHED):
         part = tuple(ids[start : start + m.MOST_FETCHED])
@@ -180,12 +196,17 @@ def valid_records(blocks: Iterable[bytes]) -> list[Record]:
     return records
 
 
-def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, bytes]]:
-    """Return the valid, public `wanted` records, each with its signer's encoded `device` record."""
+def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
+    """Return the valid, public `wanted` records, each with its `author_records`."""
     records = valid_records(blocks)
-    joined = {(r.author, r.body.device): r.block for r in records if isinstance(r.body, Device)}
+    joined = {(r.author, r.body.device): r for r in records if isinstance(r.body, Device)}
+    profiles = {
+        r.author: (joined[r.author, r.by], r)
+        for r in records
+        if r.kind == "profile" and r.audience is None and (r.author, r.by) in joined
+    }
     return {
-        r.id: (r, joined[(r.author, r.by)])
+        r.id: (r, (joined[r.author, r.by], *profiles.get(r.author, ())))
         for r in records
         if r.id in wanted and r.audience is None and (r.author, r.by) in joined
     }

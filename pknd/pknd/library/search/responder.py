@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
 from collections.abc import AsyncIterator
+from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pknd.library.search.forwarding import Forwarder
@@ -11,7 +14,6 @@ from pknd.library.search.local import LocalHit, search
 from pknd.library.search.peer_query import query_of, within_budget
 from pknd.library.search.texts import Texts, once_read
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.network import Network
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
@@ -28,7 +30,7 @@ class Responder:
         self,
         env: Environment,
         people: CurrentView,
-        network: Network,
+        forwarder: Forwarder,
         sync: Sync,
         withheld: WithheldTexts,
     ) -> None:
@@ -37,22 +39,25 @@ class Responder:
         self._sync = sync
         self._withheld = withheld
         self._texts = Texts(env.store.files, for_peers=True)
-        self.forwarder = Forwarder(env, people, network)
+        self._forwarder = forwarder
 
     async def answer(self, connection: Connection, ask: m.Ask) -> AsyncIterator[m.Answers]:
-        """Yield the local hits that the asking peer may see. Then forward its query, and yield the new hits.
-
-        A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
-        peers.
-        """
-        hits = await self._env.store.read(lambda db: self._own(db, connection, ask))
-        forwards = ask.hops > 0 and ask.nodes > 0 and connection.peer.author in self._people.view.distances
-        yield m.Answers(tuple(hits), asked=1, more=forwards)
-        if forwards:
-            more, asked = await self.forwarder.forward(connection, ask)
-            known = {hit.id for hit in hits}
-            new = within_budget([hit for hit in more if hit.id not in known], ask)
-            yield m.Answers(tuple(new), asked)
+        """Yield the local hits that the asking peer may see, and then the new hits of other peers."""
+        others = self._forwarder.choose_peers(connection, ask)
+        own = partial(self._own, connection=connection, ask=ask)
+        if not others or ask.nodes <= 0:
+            yield m.Answers(tuple(await self._env.store.read(own)), asked=1, cut=bool(others))
+            return
+        # The others search while this machine does.
+        forwarding = asyncio.create_task(self._forwarder.forward(others, ask))
+        try:
+            hits = await self._env.store.read(own)
+            yield m.Answers(tuple(hits), asked=1, more=True)
+            heard, known = await forwarding, {hit.id for hit in hits}
+            new = within_budget([hit for hit in heard.hits if hit.id not in known], ask)
+            yield replace(heard, hits=tuple(new))
+        finally:
+            forwarding.cancel()
 
     def _own(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> list[m.AnswerHit]:
         query, statistics = query_of(ask)

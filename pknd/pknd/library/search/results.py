@@ -24,15 +24,17 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.rank import PASSER_BY, Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
-from pknd.library.reading.summaries import Holders, fields_of, summary_of
+from pknd.library.reading.summaries import Holders, fields_of, summary_of, supplier_name
 from pknd.library.reading.whereabouts import parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
 from pknd.library.search.compounds import Parted, with_parts
 from pknd.library.search.item_passages import passages_for
+from pknd.library.search.outsiders import has_all_words
+from pknd.library.search.recent_hits import Supply
 from pknd.library.search.sections import fragment_of
 from pknd.library.search.texts import TextOf, no_text
 from pknd.library.search.understanding import Understood
@@ -43,6 +45,8 @@ from pknd.storage.store.records.places import place_of
 if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
 
+_LEAST_PLACES = 5
+"""A shorter list has no place to spare for a passer-by."""
 Sources = Mapping[Cid, Collection[DeviceId]]
 """For each record id, the devices that answered with that record."""
 
@@ -69,6 +73,7 @@ class Findings:
     ranks: dict[Cid, Rank] = field(default_factory=dict)
     passages: dict[Cid, Passage | None] = field(default_factory=dict)
     peer_passages: dict[Cid, Passage] = field(default_factory=dict)
+    supplies: dict[Cid, Supply] = field(default_factory=dict)
     summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
     """The fields of the hits shown so far. Each update shows them again."""
     variants: Variants = field(default_factory=Variants)
@@ -131,8 +136,22 @@ class Findings:
                 is_page = record.kind in ("page", "note") and record.audience in view.circles
                 shown.append(Ranked(believed, rank.distance * rank.crowd, is_page))
         if request.each or len(shown) < 2:
-            return [VariantGroup(one) for one in shown[: request.limit]]
-        return self.variants.grouped(shown, request.limit)
+            groups = [VariantGroup(one) for one in shown[: request.limit]]
+        else:
+            groups = self.variants.grouped(shown, request.limit)
+        return self._with_passer_by(groups, shown)
+
+    def _with_passer_by(self, groups: list[VariantGroup], hits: Sequence[Ranked]) -> list[VariantGroup]:
+        """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
+        if len(groups) < _LEAST_PLACES or (last := self.ranks[groups[-1].shown.record.id]).is_passer_by:
+            return groups
+        copies = {one.record.id for group in groups for one, _ in group.variants}
+        for hit in hits:
+            rank = self.ranks[hit.record.id]
+            is_better = rank.is_passer_by and rank.score / PASSER_BY > last.score
+            if is_better and hit.record.id not in copies and has_all_words(hit.record, self.query):
+                return [*groups[:-1], VariantGroup(hit)]
+        return groups
 
     def still_meant(self) -> tuple[Suggestion, ...]:
         """Return the spelling suggestions, except for typed words that occur in a peer's hits."""
@@ -208,6 +227,11 @@ class Presenter:
         if cid not in known:
             known[cid] = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
         values = dict(known[cid])
+        if (supply := self.findings.supplies.get(cid)) and supply.record.author not in self.view.near:
+            author, name = supply.record.author, supply.claimed_name
+            values["through"] = supplier_name(self.view, supply.supplier) or values["through"]
+            if name and author not in self.view.names and author not in self.view.known:
+                values |= {"author_name": name, "author_claimed": True}
         if answered := self.sources.get(cid):
             values["sources"] = tuple(dict.fromkeys((*values["sources"], *(one.hex() for one in answered))))
         return values

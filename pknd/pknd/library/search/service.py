@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from contextlib import aclosing, closing
 from dataclasses import replace
 from functools import partial
-from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
-from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, ENOUGH_MS, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.fanout import AskPeer, FanOut, Finished, TopChanged
+from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.filters import TypedFilters, split_filters
-from pkn_protocol.search.patience import NOBODY_YET_MS, PeerCandidate
+from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.query import BadQuery, EmptyQuery, sent_part
 from pkn_protocol.search.variants import VariantGroup, Variants
-from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import QueryUpdate
 from pknd.library.reading.summaries import Holders
@@ -32,18 +27,20 @@ from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.originals import without_originals
+from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.peer_answers import PeerAnswers
-from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
+from pknd.library.search.peer_query import ask_message, seen_hash
 from pknd.library.search.query_filters import wanted_by
+from pknd.library.search.recent_hits import RecentHits, add_supplies
 from pknd.library.search.results import Findings, Presenter, Shown
 from pknd.library.search.second_try import with_second_try
-from pknd.library.search.silences import Silences
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
+from pknd.library.search.waiting import Round, Silences
 from pknd.library.search.whole_codes import with_whole_codes
-from pknd.network.channel.errors import ConnectionClosed
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -61,9 +58,6 @@ _MOST_MATCHES = 4000
 """Maximum number of matches examined when most of them are copies."""
 _FEW_MATCHES = 100
 """Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
-_ANSWERS_WAITING = 64
-_Inbox: TypeAlias = asyncio.Queue[tuple[DeviceId, list[PeerHit] | None, bool]]
-"""Queue of (device, its hits or None if it failed to answer, whether more may follow)."""
 
 
 class Queries:
@@ -79,6 +73,8 @@ class Queries:
         fetcher: Fetcher,
         holders: Callable[[], Holders],
         meaning: Meaning,
+        silences: Silences,
+        recent: RecentHits,
     ) -> None:
         self._meaning = meaning
         self._env = env
@@ -92,12 +88,15 @@ class Queries:
         self._text_of = texts.of
         self._holders = holders
         self._incoming = PeerAnswers(env, config, people, fetcher.withheld)
-        self._silences = Silences()
-        self._slow: set[DeviceId] = set()
+        self._silences = silences
+        self._recent = recent
 
     async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
         """Yield the local result, then an update whenever peers change the top hits. The last is final."""
-        async with aclosing(with_second_try(request, self._ask_once)) as updates:
+        is_default = request.timeout_ms == DEFAULT_TIMEOUT_MS and not request.patient
+        async with aclosing(
+            with_second_try(request, partial(self._ask_once, is_default=is_default))
+        ) as updates:
             async for update in updates:
                 yield update
 
@@ -109,65 +108,70 @@ class Queries:
         """Name the model for search by meaning that suits the languages of the local texts."""
         return "english" if await self._env.store.read(is_mostly_english) else "multilingual"
 
-    async def _ask_once(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
-        began = self._env.monotonic()
-        alone = request.scope is Scope.LOCAL or not self._network.connections
-        state, first = await self._local(request, alone=alone)
-        if state.question is not None or state.meaning_problem:
-            # Loading the model must not use up the time of the peers.
-            spent_ms = round((self._env.monotonic() - began) * 1000)
-            request = replace(request, timeout_ms=request.timeout_ms + spent_ms)
+    def peers(self, scope: Scope) -> dict[DeviceId, Connection]:
+        """List the connections that a query may ask."""
+        near = self._people.view.near
+        return {
+            device: connection
+            for device, connection in self._network.connections.items()
+            if scope is Scope.EVERYONE or (scope is Scope.HORIZON and connection.peer.author in near)
+        }
+
+    async def _ask_once(
+        self, request: QueryRequest, *, is_default: bool
+    ) -> AsyncGenerator[QueryUpdate, None]:
+        began, peers = self._env.monotonic(), self.peers(request.scope)
+        state, first = await self._local(request, alone=not peers)
         fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()})
-        candidates = [] if alone or state.sent is None else self._candidates(state, request)
-        complete = True
-        query_id = self._env.random_bytes(16)
-        inbox: _Inbox = asyncio.Queue(_ANSWERS_WAITING)
-        tasks: dict[DeviceId, asyncio.Task[None]] = {}
-        if candidates:
-            # Where nobody is asked the final one follows at once.
-            yield QueryUpdate(await self._result(request, state, fan, began, first), final=False)
-        heard: set[DeviceId] = set()
-
-        async def ask(device: DeviceId, budget: Budget) -> None:
-            async with aclosing(self._ask(device, state, budget, request, query_id)) as parts:
-                async for found, more in parts:
-                    if found is not None:
-                        heard.add(device)
-                        self._silences.heard(device)
+        result = partial(self._result, request, state, fan, began)
+        patience_ms = ENOUGH_MS if is_default else request.timeout_ms
+        round_ = Round(self._env, self._silences, patience_ms)
+        if peers and state.sent is not None:
+            query_id = self._env.random_bytes(16)
+            # In an order that does not say who asks.
+            seen = tuple(sorted(seen_hash(one, query_id) for one in (self._env.keys.device, *peers)))
+            message = partial(
+                ask_message, *state.sent, state.wanted, query_id=query_id, seen=seen, timeout_ms=patience_ms
+            )
+            # From here, since loading a model must not use up the time of the peers.
+            asked_ms, is_changed = self._env.monotonic() * 1000, True
+            effects = fan.start(self._candidates(state, request, peers, round_), asked_ms)
+            with closing(round_):
+                while True:
+                    for effect in effects:
+                        if isinstance(effect, AskPeer):
+                            round_.ask(peers[effect.device], message(effect.budget, request))
+                        is_changed |= isinstance(effect, TopChanged)
                     if fan.finished:
-                        return
-                    await inbox.put((device, found, more))
+                        break
+                    if is_changed and not round_.has_unread:
+                        yield QueryUpdate(await result(first), final=False)
+                        first, is_changed = None, False
+                    wait_ms = DEFAULT_TIMEOUT_MS if is_default and not state.ranks else patience_ms
+                    effects = await self._next(fan, state, round_, asked_ms + wait_ms)
+        last = await result(None if peers else first, final=True, complete=round_.is_complete)
+        if request.scope is not Scope.LOCAL and state.sent is not None:
+            last = self._with_gaps(last, round_, peers)
+        yield QueryUpdate(last, final=True)
 
-        asked_ms = self._env.monotonic() * 1000
-        effects = fan.start(candidates, asked_ms)
-        try:
-            while True:
-                for effect in effects:
-                    match effect:
-                        case AskPeer(device, budget):
-                            tasks[device] = asyncio.create_task(ask(device, budget))
-                        case TopChanged():
-                            yield QueryUpdate(await self._result(request, state, fan, began), final=False)
-                        case Finished(all_answered):
-                            complete = all_answered
-                if fan.finished:
-                    break
-                effects = await self._next(fan, state, inbox, began, request)
-        finally:
-            fan.stop()
-            # A later answer would be too late for any query.
-            left_ms = asked_ms + NOBODY_YET_MS - self._env.monotonic() * 1000
-            for device in (tasks.keys() - heard) & set(fan.silent()):
-                if self._silences.missed(device, tasks[device], left_ms / 1000):
-                    del tasks[device]
-            for task in tasks.values():
-                task.cancel()
-            await asyncio.gather(*tasks.values(), return_exceptions=True)
-            self._slow -= fan.slow.keys()
-            self._slow |= {device for device, slow in fan.slow.items() if slow}
-        last = first if alone or not (fan.asked or state.understood.meant) else None
-        yield QueryUpdate(
-            await self._result(request, state, fan, began, last, final=True, complete=complete), final=True
+    def _with_gaps(
+        self, result: QueryResult, round_: Round, peers: Mapping[DeviceId, Connection]
+    ) -> QueryResult:
+        """Name the people whose answers a result lacks."""
+        view = self._people.view
+
+        def names(connections: Iterable[Connection]) -> tuple[str, ...]:
+            return tuple(sorted(map(view.called, {one.peer.author for one in connections})))
+
+        return replace(
+            result,
+            silent=names(round_.asked.keys() - round_.answered.keys()),
+            silent_behind=names(one for one, part in round_.answered.items() if part.partial),
+            offline=tuple(
+                sorted(map(view.called, view.trusted - {one.peer.author for one in peers.values()}))
+            ),
+            unasked=names(set(peers.values()) - round_.asked.keys()),
+            unasked_behind=names(one for one, part in round_.answered.items() if part.cut),
         )
 
     def _are_items_arriving(self) -> bool:
@@ -245,6 +249,7 @@ class Queries:
             colleagues=view.colleagues,
             rank_weights=weights,
             withheld=withheld,
+            outsiders=Outsiders(db, view, weights),
         )
         ranked = partial(ranked_for, query)
         hits = ranked()
@@ -312,8 +317,10 @@ class Queries:
         sent = sent_part(query, told_statistics(db, query, index, left_out))
         return Findings(query, statistics, sent, wanted, understood)
 
-    def _candidates(self, state: Findings, request: QueryRequest) -> list[PeerCandidate]:
-        view, scope = self._people.view, request.scope
+    def _candidates(
+        self, state: Findings, request: QueryRequest, peers: Mapping[DeviceId, Connection], round_: Round
+    ) -> list[PeerCandidate]:
+        view = self._people.view
         # They have the texts that are not here.
         confirming = state.unconfirmed_authors(request.limit)
         promise: dict[AuthorId, float] = {}
@@ -321,79 +328,41 @@ class Queries:
             author = state.held[cid].record.author
             promise[author] = promise.get(author, 0.0) + ranked.score
         found = []
-        for device, connection in self._network.connections.items():
+        for device, connection in peers.items():
             author = connection.peer.author
-            if scope is Scope.HORIZON and author not in view.distances:
-                continue
+            beyond = author in view.distances and self._sync.knows_others(connection)
             found.append(
                 PeerCandidate(
                     device,
                     author,
                     view.distances.get(author),
                     promise.get(author, 0.0),
-                    unknown=author not in view.distances or not self._is_in_step(device),
+                    unknown=beyond or author not in view.distances or not self._is_in_step(device),
                     rtt_ms=connection.rtt_ms,
-                    silences=self._silences.counts[device],
+                    silences=int(not round_.awaits(connection)),
                     confirms=author in confirming,
-                    slow=device in self._slow,
+                    beyond=beyond,
                 )
             )
         return found
 
-    async def _ask(
-        self,
-        device: DeviceId,
-        state: Findings,
-        budget: Budget,
-        request: QueryRequest,
-        query_id: bytes,
-    ) -> AsyncGenerator[tuple[list[PeerHit] | None, bool], None]:
-        """Send a query to a peer. Yield (hits, more may follow) per reply, or (None, False) on failure."""
-        connection = self._network.connections.get(device)
-        if connection is not None and state.sent is not None:
-            everybody = (self._env.keys.device, *self._network.connections)
-            message = ask_message(
-                *state.sent,
-                state.wanted,
-                budget,
-                request,
-                query_id=query_id,
-                # In an order that does not say who asks.
-                seen=tuple(sorted(seen_hash(one, query_id) for one in everybody)),
-            )
-            try:
-                answer = ask_peer(self._env, connection, message, timeout_s=request.timeout_ms / 1000)
-                async with aclosing(answer):
-                    async for part in answer:
-                        yield part
-                return
-            except (ConnectionClosed, TimeoutError) as error:
-                log.event("query.unanswered", LogLevel.DEBUG, device=device.hex()[:16], error=str(error))
-        yield None, False
-
-    async def _next(
-        self,
-        fan: FanOut,
-        state: Findings,
-        inbox: _Inbox,
-        began: float,
-        request: QueryRequest,
-    ) -> list[AskPeer | TopChanged | Finished]:
+    async def _next(self, fan: FanOut, state: Findings, round_: Round, deadline_ms: float) -> list[Effect]:
         now = self._env.monotonic() * 1000
-        deadline = began * 1000 + request.timeout_ms
-        wake = min(fan.wake_at(now) or deadline, deadline)
+        wake = min(fan.wake_at(now) or deadline_ms, deadline_ms)
         try:
-            async with asyncio.timeout(max(0.0, wake - now) / 1000 + 0.001):
-                device, found, more = await inbox.get()
+            connection, part = await round_.next_part((wake - now + 1) / 1000)
         except TimeoutError:
-            now = self._env.monotonic() * 1000
-            return [*fan.stop()] if now >= deadline else [*fan.tick(now)]
-        now = self._env.monotonic() * 1000
-        if found is None:
-            return [*fan.failed(device, now)]
-        scores = await self._incoming.scored(state, found)
-        fan.confirm(state.unconfirmed_authors(request.limit))
-        return [*fan.answered(device, scores, now, more=more)]
+            if wake < deadline_ms or round_.has_unread:
+                return fan.tick(self._env.monotonic() * 1000)
+            round_.give_up()
+            return fan.stop()
+        device, now = connection.peer.device, self._env.monotonic() * 1000
+        if part is None:
+            return fan.failed(device, now)
+        add_supplies(state.supplies, part, connection, self._people.view)
+        scores = await self._incoming.scored(state, part.hits)
+        fan.confirm(state.unconfirmed_authors(fan.limit))
+        return fan.answered(device, scores, now, more=part.more)
 
     async def _result(
         self,
@@ -412,6 +381,9 @@ class Queries:
             groups = await found.grouped(view, request)
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
+            self._recent.update(
+                {cid: found.supplies[cid] for cid in found.summaries if cid in found.supplies}
+            )
         return QueryResult(
             query=request.query,
             complete=complete and (bool(shown.hits) or not found.arriving),

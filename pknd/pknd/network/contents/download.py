@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import field
 from functools import partial
 
@@ -11,7 +11,7 @@ from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Loss, Sched
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.records.ids import Cid, DeviceId
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
@@ -87,6 +87,10 @@ class ContentDownload:
         """The device that published it, connected, has answered that a part of it is not to be had there."""
         self.is_abandoned = False
         """Nobody waits for it any more: it ends as soon as something would have to be fetched."""
+        self.only_from: Collection[AuthorId] = ()
+        """If set, no other people learn of the download."""
+        self.last_resort: Callable[[], Awaitable[bool]] | None = None
+        """Called once if no source has the content. It tells whether one may have it now."""
         self._env = env
         self._connections = connections
         self._item = FetchedItem(env.store, held)
@@ -168,7 +172,13 @@ class ContentDownload:
                 for effect in self._schedule.next(now):
                     self._do(effect, tasks)
             if self._is_stuck(now):
-                return False
+                resort, self.last_resort = self.last_resort, None
+                if resort is None or not await resort():
+                    return False
+                while self._met:
+                    self._schedule.leave(self._met.pop())
+                self._look_round_at = 0.0
+                continue
             await self._wake.wait(_TICK_S)
 
     def _is_stuck(self, now: float) -> bool:
@@ -183,7 +193,8 @@ class ContentDownload:
         return now - self._stuck_since >= patience
 
     def _meet(self) -> None:
-        connections = set(self._connections())
+        only = self.only_from
+        connections = {one for one in self._connections() if not only or one.peer.author in only}
         for connection in self._met - connections:
             self._schedule.leave(connection)
         self._met &= connections

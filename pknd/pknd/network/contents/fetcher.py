@@ -9,6 +9,8 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
 
+from cachetools import LRUCache
+
 from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -32,6 +34,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import Held, get_row, is_in_row
+from pknd.storage.store.records.supplied import copy_of
 from pknd.storage.store.rows import parts
 
 BACKGROUND_BYTES = 64 * 1024
@@ -61,6 +64,7 @@ _BATCH = 32
 _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
+_MOST_PROBLEMS = 256
 _MOST_PASSED = 50_000
 _TOPICS = (Topic.MISSING_CONTENTS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
@@ -125,6 +129,10 @@ class Fetcher:
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
         self.from_mailbox: Callable[[Held], Awaitable[bool]] | None = None
         """Fetches a content that no peer has, while this machine uses a mailbox."""
+        self.through_friend: Callable[[Record], Awaitable[str | None]] | None = None
+        """Has a go-between fetch a public content. It gives None, or a problem that may be empty."""
+        self.problems = LRUCache[Cid, str](_MOST_PROBLEMS)
+        """The reasons why go-betweens did not bring the contents of these records."""
 
     def _connections(self) -> Sequence[Connection]:
         return list(self._network.connections.values())
@@ -192,6 +200,8 @@ class Fetcher:
         fetching = self._running.get((row, cid)) or self._begin(held, dial=dial)
         if fetching is None:
             raise LookupError("it has no content")
+        if dial and held.record.audience is None:
+            fetching.download.last_resort = partial(self._ask_friend, held.record)
         fetching.followers += 1
         try:
             yield fetching
@@ -203,6 +213,11 @@ class Fetcher:
                 self._running.pop((row, cid), None)
                 if not fetching.download.has_all:
                     fetching.task.cancel()
+
+    async def _ask_friend(self, record: Record) -> bool:
+        problem = await self.through_friend(record) if self.through_friend else ""
+        self.problems[record.id] = problem or ""
+        return problem is None
 
     async def stop(self) -> None:
         await self._tasks.stop()
@@ -236,6 +251,9 @@ class Fetcher:
         if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
+        if held.record.author not in self._people.view.known:
+            copy = await self._env.store.read(lambda db: copy_of(db, held.record.item_id))
+            download.only_from = (copy.supplier, held.record.author) if copy else ()
         try:
             # A connected author is the quicker way. Any other may be asleep for days.
             from_mailbox, is_connected = self.from_mailbox, held.record.author in self._network.authors()

@@ -136,6 +136,13 @@ class Pipes:
             self._paces[payer] = Bucket(rate, rate, now)
         return self._paces[payer].charge(size, now)
 
+    def charge(self, payer: AuthorId, size: int) -> bool:
+        """Count a content that is fetched for a person, if it fits into the day's limit."""
+        daily = self._limits.daily
+        fits = self.bytes_today() + size <= daily and 2 * (self._bytes[payer] + size) <= daily
+        self._bytes[payer] += size if fits else 0
+        return fits
+
     def _check_bytes(self, payer: AuthorId) -> None:
         # One person gets half, so that something is left for the others.
         if self.bytes_today() >= self._limits.daily or 2 * self._bytes[payer] >= self._limits.daily:

@@ -9,7 +9,6 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import Cid
 from pkn_protocol.sync.effects import Close, Send
 from pkn_protocol.sync.facts import ConnectionId
 from pknd.base.wakeup import Wakeup
@@ -100,7 +99,7 @@ class SyncPeer:
 
     def passed_on(self, number: int) -> PassedOn:
         answer = self._answers.get(number)
-        return _nothing if answer is None else answer[1]
+        return (lambda *_: []) if answer is None else answer[1]
 
     async def _send_out(self) -> None:
         while True:
@@ -112,7 +111,3 @@ class SyncPeer:
                     await self.connection.close(effect.code, effect.reason)
                 else:
                     await self.connection.send(effect.message)
-
-
-def _nothing(cid: Cid) -> tuple[bytes, bytes] | None:
-    return None

@@ -52,6 +52,7 @@ from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.blocks import COPY_SCOPE
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.row_feed import RowNews
@@ -229,8 +230,15 @@ class Sync:
             return frozenset()
         return frozenset(a for a in self._people.view.near if self._node.brings(peer.conn, a))
 
+    def knows_others(self, connection: Connection) -> bool:
+        """Tell whether a peer wants authors whom this machine does not, or has not said yet."""
+        peer = self.peers().get(connection.peer.device)
+        return peer is None or self._node.wants_others(peer.conn)
+
     def may_see(self, connection: Connection, scope: bytes) -> bool:
         """Whether a peer may have records and blocks of a scope."""
+        if scope == COPY_SCOPE:
+            return connection.peer.author in self._people.view.neighbours
         return self._node.may_see(self._peer(connection).conn, scope)
 
     async def wait_for_proofs(self, connection: Connection) -> None:

@@ -20,9 +20,8 @@ from pknd.storage.store.records.sums import PeriodRow, ids_of_row, is_uneven, su
 MANY_AUTHORS = 1000
 """For more of them going through all sums costs less than a question each."""
 
-PassedOn = Callable[[Cid], tuple[bytes, bytes] | None]
-"""Records that are not held but were answers to a forwarded query, each with the block of its author's
-device."""
+PassedOn = Callable[[sqlite3.Connection, Cid, list[bytes]], list[bytes]]
+"""Corrects the blocks that answer a whole id. The search adds forwarded hits, and keeps copies back."""
 
 
 def facts_of(record: Record) -> RecordFacts:
@@ -81,18 +80,14 @@ def read_records(
     missing: list[Cid] = []
     named = [(cid, travelling(db, cid)) for cid in wanted.ids]
     named += [one for author, shorts in wanted.named for one in of_shorts(db, author, shorts)]
-    for cid, held in named:
+    for place, (cid, held) in enumerate(named):
         found = _givable(db, cid, held, wanted.scopes)
-        if found is not None:
-            if wanted.devices:
-                blocks.update(dict.fromkeys(_device_blocks(db, cid)))
-            blocks[found] = None
-            continue
-        others = passed_on(cid)
-        if others is None:
+        given = [] if found is None else [*(_device_blocks(db, cid) if wanted.devices else ()), found]
+        if place < len(wanted.ids):
+            given = passed_on(db, cid, given)
+        blocks.update(dict.fromkeys(given))
+        if not given:
             missing.append(cid)
-        else:
-            blocks.update(dict.fromkeys(reversed(others)))
     return list(blocks), missing
 
 

@@ -95,6 +95,11 @@ class PeopleView:
             return did_key(author)[8:20], False
         return claimed, author != self.me
 
+    def called(self, peer: AuthorId) -> str:
+        """Name the owner of a connected machine within a sentence. A claimed name stands in quotes."""
+        name, is_claimed = self.name(peer)
+        return "your other computer" if peer == self.me else f"“{name}”" if is_claimed else name
+
     def listed(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
         """Join the names of people in alphabetical order, for a message."""
         return separator.join(sorted(self.name(one)[0] for one in people))
@@ -182,6 +187,11 @@ class PeopleView:
     def neighbours(self) -> frozenset[AuthorId]:
         """Everyone whose machines this daemon connects to, and whose records it stores."""
         return self.near | self.companions
+
+    @cached_property
+    def known(self) -> frozenset[AuthorId]:
+        """The neighbours, and everybody whom the user dealt with earlier."""
+        return self.neighbours | self.writers | self.former
 
     @cached_property
     def near(self) -> frozenset[AuthorId]:

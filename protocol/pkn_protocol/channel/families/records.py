@@ -36,12 +36,20 @@ def _short_ids(value: Value) -> m.ShortIds:
     )
 
 
+def _through(fields: Fields) -> m.Through | None:
+    steps = fields.optional_integer("through", 1, m.MOST_STEPS)
+    return None if steps is None else m.Through(fields.record("item"), steps, flag(fields, "content"))
+
+
 def _fetch(fields: Fields) -> m.Fetch:
     fetch = m.Fetch(
         links(fields, "ids", m.MOST_FETCHED),
         flag(fields, "devices"),
         tuple(map(_short_ids, listed(fields, "shorts", m.MOST_FETCHED))),
+        _through(fields),
     )
+    if fetch.through and (len(fetch.ids) != 1 or fetch.shorts):
+        raise BadField("through: exactly one id is asked for")
     if len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts) > m.MOST_FETCHED:
         raise BadField(f"more than {m.MOST_FETCHED} records are asked for")
     return fetch
@@ -51,7 +59,29 @@ def _write_fetch(fetch: m.Fetch) -> dict[str, Value]:
     fields: dict[str, Value] = {"ids": list(map(CidLink, fetch.ids)), "devices": fetch.devices}
     if fetch.shorts:
         fields["shorts"] = [[part.author, b"".join(part.shorts)] for part in fetch.shorts]
+    if through := fetch.through:
+        fields |= {"through": through.steps, "item": CidLink(through.item), "content": through.content}
     return fields
+
+
+def _records(fields: Fields) -> m.Records:
+    return m.Records(
+        blocks(fields),
+        links(fields, "missing", m.MOST_FETCHED),
+        flag(fields, "more"),
+        fields.optional_integer("age", 0, 2**48) or 0,
+        fields.optional_text("lacks", 32) or "",
+    )
+
+
+def _write_records(records: m.Records) -> dict[str, Value]:
+    told: dict[str, Value] = {"age": records.age_ms, "lacks": records.lacks}
+    return {
+        "blocks": list(records.blocks),
+        "missing": list(map(CidLink, records.missing)),
+        "more": records.more,
+        **{name: value for name, value in told.items() if value},
+    }
 
 
 RECORDS: Table = (
@@ -61,13 +91,7 @@ RECORDS: Table = (
     ),
     (
         "records",
-        Row(
-            m.Records,
-            256 * KIB,
-            Stage.OPEN,
-            lambda f: m.Records(blocks(f), links(f, "missing", m.MOST_FETCHED), flag(f, "more")),
-            lambda x: {"blocks": list(x.blocks), "missing": list(map(CidLink, x.missing)), "more": x.more},
-        ),
+        Row(m.Records, 256 * KIB, Stage.OPEN, _records, _write_records),
     ),
     (
         "p",

@@ -125,12 +125,17 @@ SEARCH: Table = (
             256 * KIB,
             Stage.OPEN,
             lambda f: m.Answers(
-                tuple(map(_hit, listed(f, "hits", m.MOST_HITS))), f.integer("asked", 0, 1024), flag(f, "more")
+                tuple(map(_hit, listed(f, "hits", m.MOST_HITS))),
+                f.integer("asked", 0, 1024),
+                flag(f, "more"),
+                flag(f, "partial"),
+                flag(f, "cut"),
             ),
             lambda x: {
                 "hits": [[CidLink(h.id), h.score, h.passage, list(h.marks), h.confirmed] for h in x.hits],
                 "asked": x.asked,
                 "more": x.more,
+                **{name: True for name, is_set in (("partial", x.partial), ("cut", x.cut)) if is_set},
             },
         ),
     ),

@@ -59,6 +59,13 @@ class Script:
             raise self.raises
 
 
+class NoCopies:
+    async def open(self, typed: str, *, is_read: bool = False) -> None:
+        pass
+
+    introduce = open
+
+
 class AllDelivered:
     async def of_record(self, record: str) -> None:
         return None
@@ -227,6 +234,7 @@ def services(script: Script, home: Home) -> Services:
         mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,
+        copies=cast(Any, NoCopies()),
         drafts=every,
         items=every,
         editing=every,

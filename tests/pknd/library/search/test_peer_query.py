@@ -85,7 +85,7 @@ async def test_two_parts_are_read_and_of_each_what_was_asked_for(
     finally:
         await asker.network.stop()
         await talker.party.network.stop()
-    assert [(len(found), more) for found, more in read] == [(each, True), (each, False)]
+    assert [(len(part.hits), part.more) for part in read] == [(each, True), (each, False)]
     assert talker.fetched == [each, each] * bool(each)
 
 
@@ -102,4 +102,4 @@ async def test_records_in_ever_more_parts_are_read_up_to_a_limit(env: Environmen
     finally:
         await asker.network.stop()
         await talker.party.network.stop()
-    assert [len(found) for found, _ in read] == [LIMIT, LIMIT]
+    assert [len(part.hits) for part in read] == [LIMIT, LIMIT]

@@ -1,88 +1,101 @@
-"""A query without hits waits for a slow peer, but not again for a silent one."""
+"""A query waits for the peers that are awake, and a sleeping one delays it once."""
 
 from __future__ import annotations
 
 import asyncio
-from types import SimpleNamespace
+from collections import Counter
 
 import pytest
 
 from pkn_protocol.control.query import QueryRequest
 from pknd.library.search.responder import Responder
+from pknd.library.search.second_try import final_result
 from tests.support.inside import Inside
-from tests.support.machines import befriend, write
+from tests.support.machines import befriend, key, write
 from tests.support.settling import settle
 
 pytestmark = pytest.mark.slow
 
-SLOW, SILENT = 0.2, 3600.0
+SLOW, ASLEEP = 0.2, 3600.0
+
+
+class Chain:
+    """Anna has a note on wings. Her friend Carla and Carla's friend Bea take `delays` seconds to answer."""
+
+    def __init__(self, folder):
+        self.anna, self.carla, self.bea = (Inside(name, folder) for name in ("Anna", "Carla", "Bea"))
+        self.delays, self.working = Counter[str](), Counter[str]()
+
+    async def ask(self, words="wings", **options):
+        asking = asyncio.create_task(
+            final_result(self.anna.daemon.library.queries.query(QueryRequest(words, **options)))
+        )
+        await settle(6)
+        return await asking
 
 
 @pytest.fixture
-def bruno(monkeypatch):
-    """The seconds that Bruno takes for each part of an answer, and his answers in progress."""
-    peer, answer = SimpleNamespace(delays=[SLOW, 0], working=0), Responder.answer
+async def chain(tmp_path, monkeypatch):
+    chain, answer = Chain(tmp_path), Responder.answer
 
     async def delayed(responder, link, ask):
-        peer.working += 1
+        name = responder._env.home.name
+        chain.working[name] += 1
         try:
-            delays = iter(peer.delays)
+            await asyncio.sleep(chain.delays[name])
             async for part in answer(responder, link, ask):
-                await asyncio.sleep(next(delays))
                 yield part
         finally:
-            peer.working -= 1
+            chain.working[name] -= 1
 
     monkeypatch.setattr(Responder, "answer", delayed)
-    return peer
-
-
-@pytest.fixture
-async def anna(tmp_path, bruno):
-    """Anna has a note on wings, and Bruno as her only peer."""
-    anna, friend = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
-    async with anna.running(), friend.running():
-        await befriend(anna, friend)
-        await write(anna, "Wings")
+    async with chain.anna.running(), chain.carla.running(), chain.bea.running():
+        await befriend(chain.anna, chain.carla)
+        await befriend(chain.carla, chain.bea)
+        await write(chain.anna, "Wings")
         await settle()
-        yield anna
+        yield chain
 
 
-async def ask(person, words):
-    return [one async for one in person.daemon.library.queries.query(QueryRequest(words))][-1].result
+@pytest.mark.parametrize(
+    ("delay", "options", "is_heard"),
+    [
+        (SLOW, {}, True),
+        (3, {}, False),
+        (3, {"words": "turbulence"}, True),
+        (3, {"patient": True}, True),
+        (3, {"timeout_ms": 4900}, True),
+    ],
+)
+async def test_only_the_default_ends_early_and_only_with_results(chain, delay, options, is_heard):
+    chain.delays["carla"] = delay
+    result = await chain.ask(**options)
+    assert (result.complete, result.silent) == (is_heard, () if is_heard else ("Carla",))
 
 
-async def answers(person, words):
-    asking = asyncio.create_task(ask(person, words))
-    await settle()
-    return (await asking).peers_answered
+@pytest.mark.parametrize(("sleeper", "gap"), [("carla", "Carla"), ("bea", "a contact of Carla")])
+async def test_a_sleeper_is_awaited_once_and_again_by_a_longer_timeout(chain, sleeper, gap):
+    for delay in ASLEEP, SLOW, ASLEEP:
+        chain.delays[sleeper] = delay
+        result = await chain.ask()
+        assert (result.complete, result.gaps()) == (False, [f"{gap} did not answer"])
+    assert chain.working[sleeper] == 1
+    chain.delays[sleeper] = SLOW
+    assert (await chain.ask(timeout_ms=10_000)).complete
+    assert (await chain.ask()).complete
 
 
-async def test_a_peer_that_was_late_for_one_query_is_heard_in_the_next(anna):
-    assert await answers(anna, "wings") == 0
-    assert await answers(anna, "turbulence") == 1
+@pytest.mark.parametrize(("misses", "heard"), [(1, [True, True]), (2, [False, True])])
+async def test_a_late_answer_ends_a_silence_but_not_twice_in_a_row(chain, misses, heard):
+    chain.delays["carla"] = 3
+    for _ in range(misses):
+        assert not (await chain.ask()).complete
+    chain.delays["carla"] = SLOW
+    assert [(await chain.ask()).complete for _ in heard] == heard
 
 
-async def test_a_peer_whose_forwarded_answers_are_missing_is_not_silent(anna, bruno):
-    bruno.delays = [SLOW, SILENT]
-    await answers(anna, "turbulence")
-    bruno.delays = [SLOW, 0]
-    assert await answers(anna, "turbulence") == 1
-
-
-@pytest.mark.parametrize("delay", [SILENT, 1.5])
-@pytest.mark.parametrize("words", ["wings", "turbulence"])
-async def test_a_silent_peer_is_waited_for_only_after_it_has_answered_again(anna, bruno, words, delay):
-    bruno.delays = [delay, 0]
-    assert await answers(anna, words) == 0
-    assert bruno.working == 0
-    bruno.delays = [SLOW, 0]
-    assert [await answers(anna, "turbulence") for _ in range(2)] == [0, 1]
-
-
-async def test_many_queries_leave_one_request_open_at_a_silent_peer(anna, bruno):
-    bruno.delays = [SILENT]
-    for _ in range(5):
-        await ask(anna, "wings")
-    await settle(0.1)
-    assert bruno.working <= 1
+async def test_an_offline_friend_is_named_and_the_result_is_complete(chain, tmp_path):
+    async with (dora := Inside("Dora", tmp_path)).running():
+        await chain.anna.daemon.social.people.trust(key(dora), petname="Dora")
+    result = await chain.ask()
+    assert (result.complete, result.gaps()) == (True, ["Dora is offline"])

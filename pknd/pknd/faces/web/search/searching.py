@@ -17,13 +17,13 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
-from pkn_protocol.control.query import Hit, QueryRequest, QueryResult, Scope, Suggestion
+from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, Hit, QueryRequest, QueryResult, Scope, Suggestion
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to
 from pknd.library.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
@@ -33,7 +33,7 @@ _PICTURES = 3
 """Pictures are found by their names alone, and a handbook has dozens called "logo"."""
 _MOST_FOLDERS = 200
 _Search = Callable[[QueryRequest], Awaitable[QueryResult]]
-_ASK_MS, _LIVE_MS = 3_000, 1_000
+_LONGER_MS = 15_000
 _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
 _MOST_SHARES, _MOST_TAGS = 8, 2_000
@@ -139,8 +139,12 @@ async def _search(request: web.Request) -> web.StreamResponse:
     near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
     result, listed, has_more = None, None, False
     kind = None if wanted.kind in (None, _TEXT) else Kind(wanted.kind)
+    scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
+    peers = {} if is_live or not wanted.words else face.services.query.peers(scope)
+    # A browser gets this disk's results at once, and its script then asks for the rest.
+    is_browser = IN_PLACE in request.headers or "text/html" in request.headers.get("Accept", "")
+    is_asking = bool(peers) and is_browser and "wait" not in request.query
     if wanted.words:
-        scope = Scope.LOCAL if wanted.only or is_live else Scope.HORIZON
         ask = QueryRequest(
             wanted.words,
             tags=() if wanted.tag is None else (wanted.tag,),
@@ -148,10 +152,10 @@ async def _search(request: web.Request) -> web.StreamResponse:
             kind=kind,
             since=since,
             limit=_LIVE_HITS if is_live else wanted.limit,
-            scope=Scope.EVERYONE if wanted.everyone and not is_live else scope,
+            scope=Scope.LOCAL if is_live or is_asking else scope,
             explain=wanted.explains,
             words_only=is_live,
-            timeout_ms=_LIVE_MS if is_live else _ASK_MS,
+            timeout_ms=_LONGER_MS if request.query.get("wait") == "longer" else DEFAULT_TIMEOUT_MS,
             as_typed=wanted.as_typed,
             circle=wanted.team,
             folder=wanted.folder,
@@ -183,7 +187,10 @@ async def _search(request: web.Request) -> web.StreamResponse:
         result.hits if result is not None else () if listed is None else listed.items
     )
     found = [one for one in found if wanted.kind != _TEXT or one.kind in _TEXT_KINDS]
-    asked = [near.called(one) for one in near.people if one.online and one.distance]
+    asked = sorted(
+        {face.services.people.view.called(one.peer.author) for one in peers.values()}
+        - set(result.unasked if result else ())
+    )
     places = {(one.audience, one.folder) for one in result.hits} if result else set()
     return face.render(
         request,
@@ -199,6 +206,8 @@ async def _search(request: web.Request) -> web.StreamResponse:
         folders=[] if is_live else await _folders(face, wanted),
         near=near,
         asked=asked,
+        is_asking=is_asking,
+        waiting=lambda how: str(request.rel_url.update_query(wait=how)),
         cursor=None if listed is None else listed.cursor,
         by_whom=_shares(one.author for one in found),
         about=_shares(tag for one in found for tag in one.tags),
@@ -234,7 +243,14 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
     if may_be_unfinished and await face.services.query.is_beginning(last):
         completed = await _answer(face, begun)
         if completed.hits and not completed.corrected:
-            return completed
+            return replace(
+                result,
+                hits=completed.hits,
+                corrected=(),
+                did_you_mean=completed.did_you_mean,
+                hint=completed.hint,
+                meaning_may_help=False,
+            )
     return result
 
 

@@ -29,7 +29,7 @@ from pknd.storage.store.contents.originals import (
     own_file_row,
 )
 from pknd.storage.store.contents.own_pieces import Piece, length_of, packed, read_content, unpacked
-from pknd.storage.store.records.lookup import VISIBLE
+from pknd.storage.store.records.lookup import COPIES, VISIBLE
 from pknd.storage.store.rows import insert_rows, select_found
 
 IN_ROW_BYTES = 64 * 1024
@@ -283,10 +283,19 @@ def read_own_file(
     return block
 
 
+COPY_SCOPE = b"\x01"
+"""Stands for the scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
+_SCOPE = (
+    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {COPIES}"  # noqa: S608
+    " AND (supplied.item, supplied.author, x'') = (record.item, record.author, record.scope)), record.scope)"
+)
+"""SQL for a record's scope. A lapsed copy gets one that no peer has."""
+
+
 def scopes_using(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
     """Return the scopes that use a block. A reader of any of them may have it."""
     found = db.execute(
-        "SELECT DISTINCT record.scope FROM block_use JOIN record ON record.rowid = block_use.record"
+        f"SELECT DISTINCT {_SCOPE} FROM block_use JOIN record ON record.rowid = block_use.record"  # noqa: S608
         " WHERE block_use.cid = ?",
         (cid,),
     )
@@ -297,7 +306,7 @@ def uses_in_rows(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid,
     """List (CID, size, scope) for each use of the given blocks that are in the database."""
     return select_found(
         db,
-        "SELECT DISTINCT block.cid, size, scope FROM found CROSS JOIN block ON block.cid = column1"
+        f"SELECT DISTINCT block.cid, size, {_SCOPE} FROM found CROSS JOIN block ON block.cid = column1"  # noqa: S608
         " CROSS JOIN block_use ON block_use.cid = block.cid"
         " CROSS JOIN record ON record.rowid = block_use.record WHERE +place = ?",
         [(cid,) for cid in cids],

@@ -41,6 +41,16 @@ BY_NEAR = (
 IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 """SQL for records in a named circle, whose members count at any trust distance."""
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
+COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
+"""SQL for the items that came through a go-between. Trust in the author ends that state."""
+_NOT_CARRIED = f"NOT EXISTS (SELECT 1 FROM {COPIES} AND supplied.item = record.item AND NOT opened)"  # noqa: S608
+_INTRODUCED = (
+    f"({IN_CIRCLE} OR EXISTS (SELECT 1 FROM supplied WHERE supplied.item = record.item"  # noqa: S608
+    " AND supplied.author = record.author AND supplier IN (SELECT author FROM near))"
+    " OR EXISTS (SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"
+    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}))"
+)
+"""SQL for a stranger's items that a known person has supplied or shared."""
 
 
 @value_class
@@ -92,6 +102,11 @@ def get_row(db: sqlite3.Connection, rowid: int) -> Held | None:
 def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
     """Tell whether a record is still stored in this row. SQLite gives a deleted row's number to the next."""
     return db.execute("SELECT 1 FROM record WHERE rowid = ? AND id = ?", (rowid, cid)).fetchone() is not None
+
+
+def is_introduced(db: sqlite3.Connection, rowid: int) -> bool:
+    query = f"SELECT 1 FROM record WHERE rowid = ? AND {_INTRODUCED}"  # noqa: S608
+    return db.execute(query, (rowid,)).fetchone() is not None
 
 
 class Travelling(NamedTuple):
@@ -190,6 +205,7 @@ class Filter:
     - `author` wrote the version, and `owner` began the item.
     - `once`: of several heads, only the one that stands for the item.
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
+    - `strangers`: authors whose items are left out unless introduced. `passers_by`: only those items instead.
     """
 
     tags: tuple[str, ...] = ()
@@ -207,6 +223,8 @@ class Filter:
     once: bool = False
     folder: str | None = None
     sections: tuple[str, ...] = ()
+    strangers: tuple[AuthorId, ...] = ()
+    passers_by: bool = False
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -216,11 +234,16 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         "(record.expires IS NULL OR record.expires > ?)",
         # An own item may have been written while the clock was ahead.
         f"(record.time <= ? OR record.author = {OWNER_SQL})",
+        _NOT_CARRIED,
     ]
     values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
     if wanted.author is not None:
         clauses.append("record.author = ?")
         values.append(wanted.author)
+    if wanted.strangers:
+        passes_by = f"(record.author IN ({', '.join('?' * len(wanted.strangers))}) AND NOT {_INTRODUCED})"
+        clauses.append(passes_by if wanted.passers_by else f"NOT {passes_by}")
+        values += wanted.strangers
     if wanted.owner is not None:
         owned = "SELECT record FROM item_state WHERE owner = ? AND"
         clauses.append(f"record.rowid IN ({owned} live AND NOT attached UNION ALL {owned} attached)")
@@ -374,19 +397,23 @@ def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
-    """Count shown items, optionally one `author`'s, per tag by their author, the user or trusted people."""
+    """Count shown items, optionally one `author`'s, per tag by their author, the user or trusted people.
+
+    Tags that only strangers use come last.
+    """
     condition = "" if author is None else " AND record.author = :author"
-    shown = f"record.head AND record.shown{condition}"
+    shown = f"record.head AND record.shown AND {_NOT_CARRIED}{condition}"
     return [
         (tag, count)
         for tag, count in db.execute(
             "SELECT tag, count(*) AS n FROM ("  # noqa: S608
-            f"SELECT tag.tag FROM tag JOIN record ON record.rowid = tag.record WHERE {shown}"
-            f" UNION ALL SELECT tag FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
+            f"SELECT tag.tag, {BY_KNOWN} AS known FROM tag JOIN record ON record.rowid = tag.record"
+            f" WHERE {shown}"
+            f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
             f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {shown})"
             " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
             f" WHERE record.item = other.item AND {shown} AND tag.tag = other.tag)"
-            ") GROUP BY tag ORDER BY n DESC, tag LIMIT :limit",
+            ") GROUP BY tag ORDER BY max(known) DESC, n DESC, tag LIMIT :limit",
             {"author": author, "limit": limit},
         )
     ]

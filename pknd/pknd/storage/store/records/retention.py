@@ -80,8 +80,14 @@ def strangers(
         " FROM record WHERE wire GROUP BY author"
     )
     held = {author: (max(received, met), size) for author, received, size, met in rows}
+    confirmed = dict(db.execute("SELECT author, max(confirmed) FROM supplied WHERE opened GROUP BY author"))
     found = [
-        Stranger(author, seen, size + marks.get(author, 0), _is_involved(db, author, known))
+        Stranger(
+            author,
+            max(seen, confirmed.get(author, 0)),
+            size + marks.get(author, 0),
+            _is_involved(db, author, known),
+        )
         for author, (seen, size) in (dict.fromkeys(marks, (0, 0)) | held).items()
         if author not in known
     ]

@@ -68,7 +68,7 @@ function copyAttributes(old, fresh) {
  * @param {ChildNode} old
  * @param {ChildNode} fresh
  */
-function patch(old, fresh) {
+export function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return;
   if (!(old instanceof Element && fresh instanceof Element && old.tagName === fresh.tagName))
     return old.replaceWith(fresh);

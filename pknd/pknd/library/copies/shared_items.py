@@ -7,17 +7,14 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Device, Record, Retraction, Share
-from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, Caps
+from pknd.library.copies.records import store_strangers
 from pknd.library.search.peer_query import valid_records
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded
 
 _TIMEOUT_S = 30.0
@@ -61,28 +58,15 @@ class SharedItems:
                 blocks += reply.blocks
         except (ConnectionClosed, TimeoutError):
             return
-        arrivals = await asyncio.to_thread(self._checked, blocks, frozenset(wanted))
-        if arrivals:
-            now, near = self._env.now(), self._people.view.near
-
-            def work(db: sqlite3.Connection) -> None:
-                check = CapCheck(db, lambda author: Caps(SMALL_CAP_BYTES))
-                ingest_many(db, [one for one in arrivals if check.admits(one.record)], now=now, near=near)
-
-            await self._env.store.write(work)
-
-    def _checked(self, blocks: Sequence[bytes], wanted: frozenset[Cid]) -> list[Arrival]:
-        """Decode a peer's reply (`blocks`), and drop the records that are invalid or by blocked people.
-
-        Keep only device records (listed first), the `wanted` public items, and retractions.
-        """
-        blocked = self._people.view.blocked
-        found = []
-        for record in valid_records(blocks):
-            asked = record.is_item and record.audience is None and record.id in wanted
-            if record.author not in blocked and (asked or isinstance(record.body, Device | Retraction)):
-                found.append(Arrival(record))
-        return sorted(found, key=lambda one: not isinstance(one.record.body, Device))
+        records = [
+            one
+            for one in await asyncio.to_thread(valid_records, blocks)
+            if one.audience is None
+            and ((one.is_item and one.id in wanted) or isinstance(one.body, Device | Retraction))
+        ]
+        if records:
+            view, now = self._people.view, self._env.now()
+            await self._env.store.write(lambda db: store_strangers(db, records, view, now))
 
 
 def _missing(db: sqlite3.Connection) -> list[Share]:

@@ -1,0 +1,23 @@
+"""Middleware that lets every route name a search result which only a peer holds, or its author."""
+
+from __future__ import annotations
+
+from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
+
+from pknd.library.copies.service import Copies
+
+
+def opening_results(copies: Copies) -> Middleware:
+    @web.middleware
+    async def opening(request: web.Request, handler: Handler) -> web.StreamResponse:
+        named = request.match_info
+        route = named.route.resource.canonical.removeprefix("/v1") if named.route.resource else ""
+        if route.startswith("/items/{"):
+            is_read = request.method == "GET" and route.count("/") == 2
+            await copies.open(next(iter(named.values())), is_read=is_read)
+        elif route.startswith("/people/{"):
+            await copies.introduce(next(iter(named.values())))
+        return await handler(request)
+
+    return opening

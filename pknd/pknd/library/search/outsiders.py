@@ -1,0 +1,41 @@
+"""Rank of authors beyond the horizon: supplied by a friend, or passers-by (SPEC, Search, The final rank)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.documents import terms_of
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.rank import Rank, Weights, as_passer_by, as_supplied
+from pkn_protocol.values import value_class
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held, is_introduced
+from pknd.storage.store.records.supplied import copy_of
+
+
+@value_class
+class Outsiders:
+    db: sqlite3.Connection
+    view: PeopleView
+    weights: Weights
+
+    def ranked(self, rank: Rank, held: Held, supplier: AuthorId | None = None) -> Rank:
+        """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
+        record, view = held.record, self.view
+        if view.distance(record.author, record.audience) is not None:
+            return rank
+        if supplier not in view.near and (copy := copy_of(self.db, record.item_id)):
+            supplier = copy.supplier if copy.author == record.author else None
+        if supplier is not None and supplier in view.near:
+            return as_supplied(rank, view.distances[supplier], view.weights.get(supplier, 1.0), self.weights)
+        return as_passer_by(rank, self.weights) if self.passes_by(record.author, held.rowid) else rank
+
+    def passes_by(self, author: AuthorId, row: int) -> bool:
+        return author not in self.view.known and not is_introduced(self.db, row)
+
+
+def has_all_words(record: Record, query: Query) -> bool:
+    stems = terms_of(record).classes
+    return all(not term.stems.isdisjoint(stems) for term in query.terms)

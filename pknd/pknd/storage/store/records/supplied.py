@@ -1,0 +1,81 @@
+"""Copies of public items from beyond the horizon, with their suppliers (SPEC, Queries, Opening)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pknd.storage.store.records.links import LINKING, linked_ids
+from pknd.storage.store.records.lookup import COPIES, versions
+from pknd.storage.store.records.removal import drop_payload, remove_records
+from pknd.storage.store.settings import OWNER_SQL
+
+CONFIRMED_MS = 30 * 86_400_000
+"""Life of a copy since its last confirmation. Its author may have deleted it meanwhile."""
+
+
+class Copy(NamedTuple):
+    """`opened` by the user, and not only carried for others. A `lapsed` one is not passed on."""
+
+    item: Cid
+    author: AuthorId
+    supplier: AuthorId
+    device: DeviceId
+    confirmed: int
+    opened: bool
+    lapsed: bool = False
+
+
+_SELECT = f"SELECT {', '.join(Copy._fields)} FROM {COPIES}"  # noqa: S608
+
+
+def copy_of(db: sqlite3.Connection, item: Cid) -> Copy | None:
+    row = db.execute(f"{_SELECT} AND item = ?", (item,)).fetchone()
+    return None if row is None else Copy(*row)
+
+
+def all_copies(db: sqlite3.Connection) -> list[Copy]:
+    """List the copies, the longest unconfirmed first."""
+    return [Copy(*row) for row in db.execute(f"{_SELECT} ORDER BY confirmed")]
+
+
+def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
+    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?)", copy)
+    if not copy.opened:
+        db.execute(
+            "DELETE FROM arrival WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (copy.item,)
+        )
+
+
+def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: int, room: int) -> None:
+    """Delete the copies that are no longer confirmed, and carried contents beyond `room` bytes.
+
+    A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
+    """
+    due = [one for one in all_copies(db) if one.confirmed <= now - CONFIRMED_MS]
+    kept = {one.item for one in all_copies(db) if due and (one.author in known or _is_used(db, one.item))}
+    kept |= {linked for item in kept for held in versions(db, item) for linked in linked_ids(db, held.record)}
+    for copy in due:
+        if copy.item in kept:
+            put_copy(db, copy._replace(lapsed=True))
+        else:
+            remove_records(
+                db, [one.rowid for one in versions(db, copy.item) if one.record.author not in known]
+            )
+    db.execute(
+        "DELETE FROM supplied WHERE author IN (SELECT author FROM near)"
+        " OR NOT EXISTS (SELECT 1 FROM record WHERE record.item = supplied.item AND head)"
+    )
+    for row, size in db.execute(
+        "SELECT record, size FROM supplied CROSS JOIN record USING (item)"
+        " CROSS JOIN payload ON record = record.rowid WHERE complete AND NOT opened ORDER BY received DESC"
+    ).fetchall():
+        if (room := room - size) < 0:
+            drop_payload(db, row)
+
+
+def _is_used(db: sqlite3.Connection, item: Cid) -> bool:
+    query = f"SELECT 1 FROM record WHERE (item = ?1 OR {LINKING}) AND +author = {OWNER_SQL} AND +shown"  # noqa: S608
+    return db.execute(query, (item,)).fetchone() is not None

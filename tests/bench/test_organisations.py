@@ -1,0 +1,16 @@
+"""The smaller form of `bench.organisations`: six daemons, and a part of a collection."""
+
+from __future__ import annotations
+
+import pytest
+
+from bench.documents import collection, judged_part
+from bench.organisations import measure
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("collection:cran"), pytest.mark.needs("posix")]
+
+
+def test_friends_of_friends_answer_nearly_as_one_index_and_all_results_open() -> None:
+    found = measure(judged_part(collection("cran"), documents=300, queries=18), staff=2)
+    assert found.quality >= 0.9
+    assert found.opened == found.listed > 0

@@ -1,0 +1,252 @@
+"""Anna, Carla, Bea and Dora stand in a chain, and nobody vouches: results from afar open and stay current."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+from playwright.sync_api import expect
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.records.ids import parse_cid
+from tests.support.chromium import Visit, chromium  # noqa: F401
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.photos import photo
+from tests.support.released import ReleasedNode
+
+LONG = "# Autoclave\n\n![plan](plan.png)\n\n" + "Wait, look again, and write it down.\n\n" * 2000 + "Rinse.\n"
+MONTH_MS = 31 * 86_400_000
+slow = pytest.mark.slow
+
+
+def link(*people):
+    for one, other in pairwise(people):
+        trust_each_other(one, other)
+        one.connect(other)
+
+
+@pytest.fixture
+def chain(tmp_path):
+    people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
+    with running(*people):
+        link(*people)
+        yield people
+
+
+def publish(author, text="# Autoclave\n\nDescale it with vinegar.\n", *more):
+    item = author.publish(text, "--to", "public", *more)
+    settle()
+    return item
+
+
+def publish_with_picture(author, tmp_path):
+    (folder := tmp_path / "notes").mkdir()
+    (folder / "plan.png").write_bytes(photo("PNG"))
+    (folder / "autoclave.md").write_text(LONG)
+    author.pkn("import", str(folder), "--to", "public", "--yes")
+    settle()
+
+
+def opened(reader, word="autoclave"):
+    return reader.pkn("show", reader.query(word)[0]["item"])
+
+
+def listed(person, *more):
+    return [one["title"] for one in person.pkn("list", *more)["items"]]
+
+
+def fetched(asker, holder, item, payload):
+    """Tell whether a peer gets an item in each of the three ways: by id, through, and its block."""
+    connection = asker.inside.daemon.network.channel.connections[holder.inside.env.keys.device]
+    cid, run = parse_cid(item), Background.current().run
+    fetches = m.Fetch((cid,), devices=True), m.Fetch((cid,), through=m.Through(cid))
+    given = [run(connection.request(one, timeout_s=30)) != m.Records((), (cid,)) for one in fetches]
+    return [*given, bool(run(connection.fetch_block(parse_cid(payload), most_bytes=2**20)))]
+
+
+def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):
+    anna, carla, _, dora = chain
+    carla.pkn("watch", "autoclave", "--save", "machines")
+    publish_with_picture(dora, tmp_path)
+    assert "~Dora (claimed) · through Carla" in anna.run("query", "autoclave").stdout
+    assert not anna.files_with(b"Autoclave") and not carla.files_with(b"Autoclave")
+    note = opened(anna)
+    assert (note["text"], note["author_name"], note["through"]) == (LONG, "Dora", "Carla")
+    for person in anna, dora:
+        person.pkn("get", note["targets"]["plan.png"], "-o", str(tmp_path / f"{person.name}.png"))
+    assert (tmp_path / "Anna.png").read_bytes() == (tmp_path / "Dora.png").read_bytes()
+    settle()
+    assert listed(carla) == [] and "Autoclave" not in carla.run("news").stdout
+    assert opened(carla)["through"] == "Bea" and listed(carla) == ["Autoclave"]
+    carla.stop()
+    anna.stop()
+    assert anna.start().pkn("show", note["item"])["text"] == LONG
+
+
+@slow
+@pytest.mark.parametrize("ending", [("retract", "--yes"), ("edit", "--to", "trusted", "--yes")])
+def test_edits_and_the_end_follow_the_copies(chain, ending):
+    anna, carla, _, dora = chain
+    item = publish(dora)
+    opened(anna)
+    for number in range(20):
+        dora.pkn("edit", item, "-", text=f"# Autoclave\n\nUse citric acid, {number} g.\n")
+    settle()
+    note = anna.pkn("show", item)
+    assert "citric acid, 19 g" in note["text"] and len(note["heads"]) == 1
+    assert not anna.titles("vinegar", "--local")
+    anna.stop()
+    dora.pkn(ending[0], item, *ending[1:])
+    settle()
+    anna.start().connect(carla)
+    settle()
+    assert not anna.titles("citric", "--local")
+    assert "citric" not in anna.run("show", item).stdout + carla.run("show", item).stdout
+
+
+@slow
+def test_a_public_page_follows_its_writers(chain):
+    anna, _, bea, dora = chain
+    item = publish(dora, "# Autoclave\n\nVinegar.\n", "--kind", "page")
+    opened(anna)
+    for writer, word in (bea, "Soda"), (dora, "Acid"):
+        writer.pkn("edit", item, "-", text=f"# Autoclave\n\n{word}.\n")
+        settle()
+        assert word in opened(anna, word)["text"]
+
+
+@slow
+def test_a_result_that_cannot_open_says_why(chain, tmp_path, monkeypatch):
+    anna, carla, bea, dora = chain
+    publish_with_picture(dora, tmp_path)
+    item = anna.query("autoclave")[0]["item"]
+    with monkeypatch.context() as patch:
+        patch.setattr("pknd.library.copies.service.CARRIED_BYTES", 50_000)
+        assert "passes on at most 50" in anna.run("show", item).stderr
+    carla.pkn("config", "set", "relay_per_day", "100 KiB")
+    assert "Carla passes on no more contents today" in anna.run("show", item).stderr
+    carla.pkn("config", "set", "relay_per_day", "1 GiB")
+    bea.stop()
+    assert "Carla could not get it" in anna.run("get", item, "-o", str(tmp_path / "got")).stderr
+    carla.stop()
+    settle()
+    shown = anna.run("show", item)
+    assert "look again" in shown.stdout and "through Carla, who is offline" in shown.stderr
+
+
+@slow
+def test_an_unconfirmed_copy_goes_unless_the_user_has_used_it(chain, tmp_path):
+    anna, carla, bea, dora = chain
+    words = "kettle", "oven", "fridge", "mixer"
+    items = [publish(dora, f"# {word}\n\nClean the {word}.\n") for word in words]
+    publish_with_picture(dora, tmp_path)
+    kettle, *_, autoclave = (opened(carla, word) for word in (*words, "autoclave"))
+    carla.pkn("get", picture := autoclave["targets"]["plan.png"], "-o", str(tmp_path / "plan.png"))
+    assert "Bea sees it" in carla.run("rate", items[0], "5").stderr
+    carla.pkn("rate", autoclave["item"], "4")
+    carla.pkn("comment", items[1], "Mind the door.")
+    carla.publish(f"# kitchen\n\nSee [this](pkn:{items[2]}).\n", "--to", "private")
+    assert all(fetched(anna, carla, items[0], kettle["payload_cid"]))
+    bea.stop()
+    for person in chain:
+        person.inside.offset = MONTH_MS
+    Background.current().run(carla.inside.daemon.network.maintain())
+    assert set(listed(carla)) & set(words) == set(words[:3])
+    assert carla.pkn("show", picture)["have_payload"]
+    assert "unconfirmed copy" in carla.run("query", "kettle").stdout
+    assert "may have changed or deleted it" in carla.run("show", items[0]).stderr
+    assert not any(fetched(anna, carla, items[0], kettle["payload_cid"]))
+    bea.start().connect(carla)
+    settle()
+    assert carla.query("kettle", "--local")[0]["unconfirmed_since"] is None
+
+
+@slow
+def test_a_stranger_cannot_find_out_what_was_opened(chain):
+    anna, _, bea, dora = chain
+    item = publish(bea)
+    note = opened(anna)
+    dora.connect(anna)
+    settle()
+    assert not any(fetched(dora, anna, item, note["payload_cid"]))
+
+
+@slow
+def test_the_author_of_a_result_can_be_trusted_by_her_short_key(chain):
+    anna, _, bea, _ = chain
+    publish(bea)
+    anna.pkn("trust", anna.query("autoclave")[0]["author"][8:20], "--yes")
+    settle()
+    [hit] = anna.query("autoclave", "--local")
+    assert (hit["author_name"], hit["distance"], hit["through"]) == ("Bea", 1, None)
+
+
+@slow
+def test_passers_by_come_last_but_a_friends_supply_does_not(chain, tmp_path):
+    anna, carla, bea, _ = chain
+    for number in range(6):
+        carla.publish(f"# Diary {number}\n\nThe last day of week {number} was {'very ' * number}long.\n")
+    publish(bea, "# Git\n\nTo undo the last commit, reset to the one before.\n")
+    with running(seller := InsideNode("Seller", tmp_path)):
+        for number in range(3):
+            publish(seller, f"# Undo last commit\n\nUndo last commit with pill{number}.\n")
+        seller.connect(anna)
+        bea.connect(anna)
+        settle()
+
+    def authors(*more):
+        return [hit["author_name"] for hit in anna.query("undo last commit", "--all", *more)]
+
+    assert authors() == ["Bea", *["Carla"] * 6, *["Seller"] * 3]
+    assert authors("--limit", "5") == ["Bea", *["Carla"] * 3, "Seller"]
+    assert anna.pkn("who", "undo last commit")["people"][0]["author_name"] == "Carla"
+    for limit in 2, 4, 6:
+        pages = [anna.control.get(f"/v1/items?limit={limit}")]
+        while cursor := pages[-1]["cursor"]:
+            pages.append(anna.control.get(f"/v1/items?limit={limit}&cursor={cursor}"))
+        names = [one["author_name"] for page in pages for one in page["items"]]
+        assert names == [*["Carla"] * 6, *["Seller"] * 3, "Bea"]
+    anna.pkn("config", "set", "rank_stranger", "1")
+    assert authors()[0] == "Seller"
+    anna.pkn("config", "set", "rank_stranger", "0.0001")
+    assert authors()[:7] == [*["Carla"] * 6, "Bea"]
+
+
+@slow
+def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chromium, tmp_path):  # noqa: F811
+    anna, _, bea, _ = chain
+    anna.publish("# Rota\n\nThe autoclave is free on Friday.\n")
+    publish_with_picture(bea, tmp_path)
+    visit, held_back = Visit(chromium, anna), []
+    page = visit.page
+    page.route("**/*wait=usual*", lambda route: held_back.append(route))
+    page.goto(page.url + "search?q=autoclave")
+    expect(page.locator("#peers")).to_have_text("Asking Carla …")
+    expect(page.locator("#outcome .results h2")).to_have_text(["Rota"])
+    wait_for("the second request", lambda: bool(page.title() and held_back))
+    held_back[0].continue_()
+    expect(page.locator("#peers")).to_have_text("Carla answered.")
+    page.get_by_role("link", name="Autoclave", exact=True).click()
+    expect(page.locator("main img[alt=plan]")).to_have_js_property("naturalWidth", 64)
+    expect(page.locator("main")).to_contain_text("through Carla")
+    visit.close()
+
+
+@slow
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+def test_a_release_may_stand_in_any_place(tmp_path, old):
+    anna, carla, bea = people = [
+        ReleasedNode(name, tmp_path, "0.5.0") if name == old else InsideNode(name, tmp_path)
+        for name in ("Anna", "Carla", "Bea")
+    ]
+    with running(*people):
+        link(*people)
+        item = bea.publish("# Autoclave\n\nDescale it with vinegar.\n", "--to", "public")
+        wait_for("the text", lambda: any(one["have_payload"] for one in carla.query("vinegar", "--local")))
+        wait_for("the result", lambda: anna.titles("vinegar") == ["Autoclave"])
+        if old != "Anna":
+            assert "vinegar" in anna.pkn("show", item)["text"]
+            bea.pkn("retract", item, "--yes")
+            wait_for("the retraction", lambda: "deleted by its author" in anna.run("show", item).stderr)
