@@ -312,7 +312,7 @@ def insert_unread(db: sqlite3.Connection, record: Record) -> int:
     )  # fmt: skip
     if wire:
         add_to_sum(
-            db, PeriodRow(TRUSTED.tag, record.author, record_period(record)), record.id, len(record.block)
+            db, PeriodRow(TRUSTED.tag, record.author, record_period(record)), [record.id], len(record.block)
         )
     assert row.lastrowid is not None
     return row.lastrowid

@@ -7,40 +7,20 @@ others go through `ingest`.
 from __future__ import annotations
 
 import sqlite3
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from itertools import groupby
 
-from pkn_protocol.reconciliation.sums import record_period
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
-from pknd.storage.store.index.index import NewDocument, add_documents
-from pknd.storage.store.news.arrivals import note_arrivals
-from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.deliveries import note_written
-from pknd.storage.store.records.fields import (
-    FIELD_COLUMNS,
-    Fields,
-    fields_of,
-    index_named_ids,
-)
 from pknd.storage.store.records.former_members import former_members, is_withheld
-from pknd.storage.store.records.ingest import add_payload, ingest_unrefreshed, scope_of
-from pknd.storage.store.records.item_names import index_names
-from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.places import put_new_items
+from pknd.storage.store.records.ingest import ingest_unrefreshed, scope_of
+from pknd.storage.store.records.insertion import Row, index_versions, insert_records, next_rowid
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
-from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, expect_versions, refresh_stale
-from pknd.storage.store.rows import insert_rows, select_in
-
-_RECORD = (
-    "INSERT INTO record (rowid, id, author, time, kind, scope, period, wire, inner, item, audience, expires,"
-    f" received, understood, head, shown, block, {FIELD_COLUMNS})"
-)
-_RECORD_WIDTH = 17 + len(Fields._fields)
+from pknd.storage.store.records.versions import expect_versions, refresh_stale
+from pknd.storage.store.rows import select_in
 
 
 @value_class
@@ -114,19 +94,6 @@ def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[Au
     return outcome
 
 
-@value_class
-class _Placed:
-    """An arrival with its `outer` and `cited` rowids, and values that several tables need."""
-
-    arrival: Arrival
-    record: Record
-    item: Item
-    scope: bytes
-    period: int
-    outer: int
-    cited: int
-
-
 class _Run:
     """Consecutive first versions of items."""
 
@@ -139,13 +106,13 @@ class _Run:
         self._near = near
         self._facts = Facts(db)
         self._former = {author for author, _ in former_members(db)}
-        self._next = db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0]
+        self._next = next_rowid(db)
         # Ids that are held, referenced, retracted, or earlier in this run.
         self._met = self._already_met()
 
     def outcomes(self) -> list[Outcome]:
         outcomes: list[Outcome] = []
-        placed: list[_Placed] = []
+        rows: list[Row] = []
         others: list[tuple[int, Arrival]] = []
         for arrival in self._run:
             ids = (arrival.record.id, arrival.cited.id)
@@ -156,11 +123,12 @@ class _Run:
             refusal = refusal_of(arrival.record, arrival.inner, self._now, self._facts)
             if refusal is None:
                 self._met.update(ids)
-                placed.append(self._place(arrival))
-                refusal = Outcome(Status.ADDED, placed[-1].cited)
+                refusal = Outcome(Status.ADDED, self._next + len(rows))
+                rows += self._rows(arrival, refusal.rowid)
             outcomes.append(refusal)
-        if placed:
-            self._insert(placed)
+        if rows:
+            insert_records(self._db, rows)
+            index_versions(self._db, [row for row in rows if row.head], self._near)
         for number, arrival in others:
             outcomes[number] = _one(self._db, arrival, self._now, self._near)
         return outcomes
@@ -179,123 +147,11 @@ class _Run:
             met.update(bytes(cid) for (cid,) in select_in(self._db, statement, ids) if isinstance(cid, bytes))
         return met
 
-    def _place(self, arrival: Arrival) -> _Placed:
+    def _rows(self, one: Arrival, rowid: int) -> Iterable[Row]:
         # The inner row first: the outer one refers to it.
-        cited = self._next
-        outer = cited if arrival.inner is None else cited + 1
-        self._next = outer + 1
-        record, body = arrival.record, arrival.cited.body
-        if not isinstance(body, Item):
-            raise TypeError("only items are placed")
-        return _Placed(arrival, record, body, scope_of(record), record_period(record), outer, cited)
-
-    def _insert(self, placed: Sequence[_Placed]) -> None:
-        db = self._db
-        insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
-        index_named_ids(db, [(one.cited, one.arrival.cited) for one in placed])
-        self._add_to_sums(placed)
-        note_written(db, [(one.cited, one.arrival.cited) for one in placed])
-        note_arrivals(db, [one.cited for one in placed])
-        index_audience_changes(db, [(one.cited, one.item) for one in placed])
-        index_links(db, [(one.cited, one.item) for one in placed])
-        index_names(db, [(one.cited, one.item) for one in placed])
-        put_new_items(db, [(one.cited, one.arrival.cited, one.item) for one in placed])
-        insert_rows(
-            db,
-            "INSERT INTO tag (tag, record)",
-            2,
-            [(tag.casefold(), one.cited) for one in placed for tag in one.item.tags],
-            then="ON CONFLICT DO NOTHING",
+        scope, is_open = scope_of(one.record), one.inner is None
+        yield Row(
+            rowid, one.cited, scope, self._now, is_open, head=True, text=one.text, complete=one.complete
         )
-        self._add_payloads(placed)
-        add_documents(
-            db,
-            [
-                NewDocument(
-                    one.cited,
-                    one.arrival.cited,
-                    one.scope == PUBLIC_SCOPE,
-                    one.arrival.text,
-                )
-                for one in placed
-            ],
-        )
-
-    def _rows(self, one: _Placed) -> Iterable[Sequence[object]]:
-        inner = one.arrival.inner
-        if inner is None:
-            yield self._row(one.cited, one.record, one.scope, one.period, wire=True, head=True)
-        else:
-            yield self._row(one.cited, inner, one.scope, record_period(inner), wire=False, head=True)
-            yield self._row(
-                one.outer, one.record, one.scope, one.period, wire=True, head=False, inner=one.cited
-            )
-
-    def _row(
-        self,
-        rowid: int,
-        record: Record,
-        scope: bytes,
-        period: int,
-        *,
-        wire: bool,
-        head: bool,
-        inner: int | None = None,
-    ) -> Sequence[object]:
-        return (
-            rowid,
-            record.id,
-            record.author,
-            record.time,
-            record.kind,
-            scope,
-            period,
-            wire,
-            inner,
-            record.item_id if record.is_item else record.item,
-            record.audience,
-            record.expires,
-            self._now,
-            record.understood,
-            head,
-            head,
-            record.block,
-            *fields_of(record),
-        )
-
-    def _add_to_sums(self, placed: Sequence[_Placed]) -> None:
-        rows: dict[tuple[bytes, AuthorId, int], list[Record]] = defaultdict(list)
-        for one in placed:
-            rows[(one.scope, one.record.author, one.period)].append(one.record)
-        for row, found in rows.items():
-            size = sum(len(record.block) for record in found)
-            add_many_to_sum(self._db, PeriodRow(*row), [record.id for record in found], size)
-
-    def _add_payloads(self, placed: Sequence[_Placed]) -> None:
-        db = self._db
-        cids = {one.item.payload.cid for one in placed if one.item.payload is not None}
-        shared = {
-            bytes(cid)
-            for (cid,) in select_in(db, "SELECT DISTINCT cid FROM payload WHERE cid IN", sorted(cids))
-            if isinstance(cid, bytes)
-        }
-        rows: list[tuple[int, Cid, int, bool]] = []
-        for one in placed:
-            payload = one.item.payload
-            if payload is None:
-                continue
-            if payload.cid in shared:
-                # Another record, stored or earlier in this batch, has this content.
-                _flush_payloads(db, rows)
-                add_payload(db, one.cited, payload.cid, payload.size)
-                if one.arrival.complete:
-                    db.execute("UPDATE payload SET complete = 1 WHERE record = ?", (one.cited,))
-                continue
-            shared.add(payload.cid)
-            rows.append((one.cited, payload.cid, payload.size, one.arrival.complete))
-        _flush_payloads(db, rows)
-
-
-def _flush_payloads(db: sqlite3.Connection, rows: list[tuple[int, Cid, int, bool]]) -> None:
-    insert_rows(db, "INSERT INTO payload (record, cid, size, complete)", 4, rows)
-    rows.clear()
+        if not is_open:
+            yield Row(rowid + 1, one.record, scope, self._now, wire=True, inner=rowid)

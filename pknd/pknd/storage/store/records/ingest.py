@@ -1,4 +1,4 @@
-"""The single entry point for storing local and received records.
+"""Admission and effects of local and received records.
 
 The caller has verified the signature. This module admits or refuses the record, and updates sums, versions,
 links and index in the same transaction. `batch.ingest_many` does the same for many records with fewer
@@ -11,7 +11,6 @@ import sqlite3
 from collections.abc import Collection
 from dataclasses import replace
 
-from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import (
@@ -30,26 +29,14 @@ from pkn_protocol.records.model import (
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
-from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
-from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.deliveries import note_copies, note_written
 from pknd.storage.store.records.drops import apply_drop
-from pknd.storage.store.records.fields import (
-    FIELD_COLUMNS,
-    FIELD_MARKS,
-    fields_of,
-    index_named_ids,
-)
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
-from pknd.storage.store.records.item_names import index_names
-from pknd.storage.store.records.links import index_links
+from pknd.storage.store.records.insertion import Row, index_versions, insert_records, next_rowid
 from pknd.storage.store.records.lookup import Held, decoded
 from pknd.storage.store.records.lost_audience_changes import is_lost_audience_change
-from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
 from pknd.storage.store.records.remarks import add_remark
@@ -57,11 +44,9 @@ from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import apply_retraction
 from pknd.storage.store.records.states import owner_of
-from pknd.storage.store.records.sums import PeriodRow, add_to_sum
 from pknd.storage.store.records.versions import (
     PUBLIC_SCOPE,
     add_placement,
-    add_version,
     refresh_item,
     refresh_stale,
 )
@@ -112,16 +97,11 @@ def ingest_unrefreshed(
             remove_records(db, [known[0]])
             erasure_needed(db)
         return refusal
-    head = False
     if known is not None:
-        outer, scope = known[0], known[2]
+        outer = Row(known[0], record, known[2], now)
     else:
-        scope = scope_of(record)
-        outer, head = _insert(db, record, scope, now, wire=True)
-        add_to_sum(db, PeriodRow(scope, record.author, record_period(record)), record.id, len(record.block))
-    if inner is None:
-        return _apply(db, record, _Place(outer, scope, head, now), near, text)
-    return _take_inner(db, inner, _Place(outer, scope, head, now), near, text)
+        outer = _insert(db, record, scope_of(record), now, text, wire=True)
+    return _apply(db, outer, near) if inner is None else _take_inner(db, inner, outer, near, text)
 
 
 def take_effect(db: sqlite3.Connection, held: Held) -> None:
@@ -132,38 +112,21 @@ def take_effect(db: sqlite3.Connection, held: Held) -> None:
         note_arrivals(db, [held.rowid])
         refresh_item(db, held.record.item_id)
     else:
-        _apply(db, held.record, _Place(held.rowid, held.scope, False, held.received), (), None)
+        _apply(db, Row(held.rowid, held.record, held.scope, held.received), ())
 
 
 def _take_inner(
     db: sqlite3.Connection,
     inner: Record,
-    outer: _Place,
+    outer: Row,
     near: Collection[AuthorId],
     text: Sketch | None = None,
 ) -> Outcome:
     """Give the record inside another one a row of its own."""
     held = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
-    if held is None:
-        rowid, head = _insert(db, inner, outer.scope, outer.now, wire=False)
-        note_written(db, [(rowid, inner)])
-        note_copies(db, inner)
-    else:
-        rowid, head = held[0], False
-    db.execute("UPDATE record SET inner = ? WHERE rowid = ?", (rowid, outer.rowid))
-    if held is not None:
-        return Outcome(Status.ADDED, rowid)
-    return _apply(db, inner, _Place(rowid, outer.scope, head, outer.now), near, text)
-
-
-@value_class
-class _Place:
-    """An inserted record's row. `head` marks an item's only version."""
-
-    rowid: int
-    scope: bytes
-    head: bool
-    now: int
+    row = None if held else _insert(db, inner, outer.scope, outer.received, text, wire=False)
+    db.execute("UPDATE record SET inner = ? WHERE rowid = ?", (row.rowid if row else held[0], outer.rowid))
+    return _apply(db, row, near) if row else Outcome(Status.ADDED, held[0])
 
 
 def scope_of(record: Record) -> bytes:
@@ -171,59 +134,21 @@ def scope_of(record: Record) -> bytes:
 
 
 def _insert(
-    db: sqlite3.Connection, record: Record, scope: bytes, now: int, *, wire: bool
-) -> tuple[int, bool]:
-    """Insert a row. Return it, and whether it is its item's only version."""
-    item = record.item_id if record.is_item else record.item
+    db: sqlite3.Connection, record: Record, scope: bytes, now: int, text: Sketch | None, *, wire: bool
+) -> Row:
     # Most items are new, so skip the queries of `refresh_item`.
     head = record.is_item and record.item is None and record.understood and not _is_known(db, record.id)
-    cursor = db.execute(
-        "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"  # noqa: S608
-        f" understood, head, shown, block, {FIELD_COLUMNS})"
-        f" VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {FIELD_MARKS})",
-        (
-            record.id,
-            record.author,
-            record.time,
-            record.kind,
-            scope,
-            record_period(record),
-            wire,
-            item,
-            record.audience,
-            record.expires,
-            now,
-            record.understood,
-            head,
-            head,
-            record.block,
-            *fields_of(record),
-        ),
-    )
-    rowid = cursor.lastrowid
-    if rowid is None:
-        raise sqlite3.DatabaseError("a row was inserted without a number")
-    index_named_ids(db, [(rowid, record)])
-    if record.replaces:
-        db.executemany(
-            "INSERT OR IGNORE INTO replaced (old, record) VALUES (?, ?)",
-            [(old, rowid) for old in record.replaces],
-        )
-    return rowid, head
+    row = Row(next_rowid(db), record, scope, now, wire, head, text=text)
+    insert_records(db, [row])
+    return row
 
 
 def _is_known(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute("SELECT 1 FROM record WHERE item = ? LIMIT 1", (item,)).fetchone() is not None
 
 
-def _apply(
-    db: sqlite3.Connection,
-    record: Record,
-    place: _Place,
-    near: Collection[AuthorId],
-    text: Sketch | None,
-) -> Outcome:
-    body, rowid = record.body, place.rowid
+def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outcome:
+    record, body, rowid = row.record, row.record.body, row.rowid
     if not record.understood and not isinstance(body, Item):
         # An unknown critical field may limit a record's effect, so it gets none. Such an item stays hidden,
         # but its payload is fetched after an upgrade.
@@ -240,16 +165,18 @@ def _apply(
         removal = apply_retraction(db, record, record.item)
         return Outcome(Status.ADDED, rowid, removed=removal.records)
     elif isinstance(body, Item):
-        _add_item(db, record, body, place, near, text)
+        index_versions(db, [row], near)
+        if record.item is None:
+            take_waiting(db, record.id, now=row.received, near=near)
     elif record.kind == DROP:
         apply_drop(db, record)
-        take_waiting(db, record.item_id, now=place.now, near=near)
+        take_waiting(db, record.item_id, now=row.received, near=near)
     elif record.kind == PLACE and record.item is not None:
         add_placement(db, record, near)
     elif record.kind == PLACE:
         add_folder_setting(db, rowid, record)
     elif record.kind == RELAYED:
-        _take_relayed(db, record, place, near)
+        _take_relayed(db, row, near)
     elif record.kind in ABOUT_KINDS:
         add_remark(db, rowid, record)
         if isinstance(body, Comment | Rating | Share):
@@ -259,11 +186,12 @@ def _apply(
     return Outcome(Status.ADDED, rowid)
 
 
-def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: Collection[AuthorId]) -> None:
+def _take_relayed(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> None:
     """Store a relayed remark, if the item's owner relayed it."""
+    record = row.record
     relayed = opened(record.block) if owner_of(db, record.item_id) == record.author else None
     if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
-        _take_inner(db, relayed.remark, place, near)
+        _take_inner(db, relayed.remark, row, near)
 
 
 def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()) -> None:
@@ -273,57 +201,7 @@ def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collectio
         (item, RELAYED),
     ).fetchall()
     for rowid, scope, block in waiting:
-        _take_relayed(db, decoded(block), _Place(rowid, scope, False, now), near)
+        _take_relayed(db, Row(rowid, decoded(block), scope, now), near)
 
 
-def _add_item(
-    db: sqlite3.Connection,
-    record: Record,
-    item: Item,
-    place: _Place,
-    near: Collection[AuthorId],
-    text: Sketch | None,
-) -> None:
-    rowid = place.rowid
-    note_arrivals(db, [rowid])
-    index_links(db, [(rowid, item)])
-    index_names(db, [(rowid, item)])
-    if item.payload is not None:
-        add_payload(db, rowid, item.payload.cid, item.payload.size)
-    if place.head:
-        put_new_items(db, [(rowid, record, item)])
-        add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
-    elif record.item is None:
-        refresh_item(db, record.id, near, texts={} if text is None else {rowid: text})
-    else:
-        add_version(db, record.id, near, text)
-    index_audience_changes(db, [(rowid, item)])
-    if item.tags:
-        db.executemany(
-            "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
-            [(tag.casefold(), rowid) for tag in item.tags],
-        )
-    if record.item is None:
-        take_waiting(db, record.id, now=place.now, near=near)
-
-
-def add_payload(db: sqlite3.Connection, rowid: int, cid: Cid, size: int) -> None:
-    """Note a record's payload, which is complete if another record has it."""
-    # The size must match too, or a false size could make a broken payload complete.
-    twin = db.execute(
-        "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",
-        (cid, size),
-    ).fetchone()
-    db.execute(
-        "INSERT INTO payload (record, cid, size, complete) VALUES (?, ?, ?, ?)",
-        (rowid, cid, size, 0 if twin is None else twin[1]),
-    )
-    if twin is not None:
-        # Share the blocks, so that readers of the new version may fetch them.
-        db.execute(
-            "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use WHERE record = ?",
-            (rowid, twin[0]),
-        )
-
-
-__all__ = ["Outcome", "Status", "add_payload", "ingest", "scope_of", "take_effect", "take_waiting"]
+__all__ = ["Outcome", "Status", "ingest", "scope_of", "take_effect", "take_waiting"]

@@ -20,12 +20,7 @@ class PeriodRow:
     period: int
 
 
-def add_to_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: int) -> None:
-    """Add a record of `size` bytes."""
-    _change(db, row, +1, sum_of([cid]).value, +size)
-
-
-def add_many_to_sum(db: sqlite3.Connection, row: PeriodRow, ids: list[Cid], size: int) -> None:
+def add_to_sum(db: sqlite3.Connection, row: PeriodRow, ids: list[Cid], size: int) -> None:
     """Add records of `size` bytes in all."""
     _change(db, row, len(ids), sum_of(ids).value, size)
 
