@@ -234,7 +234,7 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
     anna = people[0]
     audience, publisher = _circle(anna), anna.daemon.library.publisher
     texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
-    firsts = await write(anna, [Draft(_page(text), audience, path="/ops") for text in texts])
+    firsts = await write(anna, [Draft(_page(text), audience).stating(path="/ops") for text in texts])
     made = list[Made]()
     for first, text in zip(firsts, texts, strict=True):
         earlier = [first.record]

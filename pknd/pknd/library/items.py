@@ -287,10 +287,11 @@ class Items:
             expires=None,  # An edit keeps a feed's entry for good.
             written_at=None if file is None else Path(file),
             is_by_others=is_suggested or (plan.shared is not None and plan.shared.is_by_others),
+        ).stating(
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
             writers=plan.shared.writers if plan.shared else (),
-            shared_draft=plan.shared.draft if plan.shared else None,
+            draft=plan.shared.draft if plan.shared else None,
         )
         [made] = await self._publisher.publish([draft])
 

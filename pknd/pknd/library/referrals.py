@@ -132,9 +132,10 @@ class Referrals:
         return Draft(
             replace(captured, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
             audience,
+            is_by_others=True,
+        ).stating(
             links=(record.item_id,),
             derived_from=record.id,
-            is_by_others=True,
             referral=Referral(asker, readers_of(record.audience)),
         )
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from dataclasses import asdict
+from operator import attrgetter
+from typing import Any, NamedTuple
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import BadField, Fields, checked_link, checked_text
-from pkn_protocol.records.ids import AuthorId, DeviceId, is_raw_cid, is_record_cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, is_raw_cid, is_record_cid
 from pkn_protocol.records.model import (
     ENDINGS,
     ITEM_KINDS,
@@ -85,39 +88,12 @@ def write_payload(payload: Payload) -> dict[str, Value]:
 
 
 def _read_item(fields: Fields) -> Item:
-    item = Item(
-        title=fields.text("title", limits.TITLE_BYTES),
-        tags=fields.texts("tags", limits.TAGS, limits.TAG_BYTES),
-        lang=fields.optional_text("lang", limits.LANG_BYTES),
-        excerpt=fields.optional_text("excerpt", limits.EXCERPT_BYTES) or "",
-        sketch=fields.optional_bytes("sketch", 1, limits.SKETCH_BYTES),
-        payload=read_payload(fields.take("payload")),
-        derived_from=fields.optional_record("derived_from"),
-        links=fields.records("links", limits.LINKS),
-        url=fields.optional_text("url", limits.URL_BYTES),
-        name=fields.optional_text("name", limits.NAME_BYTES),
-        vectors=_read_vectors(fields.take("vectors")),
-        page_sketch=_read_added(fields, "page_sketch", lambda _: True),
-        targets=_read_added(fields, "targets", lambda size: size % ENTRY_BYTES == 0),
-        handle=_read_added(fields, "handle", lambda size: size == HANDLE_BYTES),
-        path=fields.added("path", read_path, limits.PATH_BYTES),
-        was=fields.added("was", Fields.records, limits.EARLIER_ITEMS) or (),
-        annex=fields.added("annex", lambda fields, name, _: fields.record(name), 0),
-        mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
-        editors=fields.added("editors", Fields.text, limits.NAME_BYTES),
-        owner=read_owner(fields),
-        formerly=_read_added(fields, "formerly", lambda size: size in _FORMERLY_SIZES),
-        rank=fields.added("rank", read_rank, limits.RANK_BYTES),
-        placed=read_time(fields, "placed"),
-        source=_read_added(fields, "source", lambda size: size == HANDLE_BYTES),
-        joined=_read_true(fields, "joined"),
-        writers=fields.added("writers", Fields.authors, limits.WRITERS) or (),
-        draft=_read_added(fields, "draft", lambda size: size in limits.DRAFT_SIZES),
-        cleaned=read_time(fields, "cleaned"),
-        ended=read_ended(fields),
-        onward=_read_true(fields, "onward"),
-        referral=fields.added("referral", _read_referral, limits.REFERRAL_NAME_BYTES),
-    )
+    values = {
+        name: value
+        for name, field in _ITEM_FIELDS.items()
+        if name in fields.rest and (value := field.read(fields, name)) is not None
+    }
+    item = Item(fields.text("title", limits.TITLE_BYTES), **values)
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
@@ -183,42 +159,17 @@ def _read_vectors(value: Value | None) -> tuple[Vector, ...]:
     )
 
 
-def _write_item(body: Body) -> dict[str, Value]:
-    assert isinstance(body, Item)  # noqa: S101 - our own dispatch, not a peer's bytes
-    fields: dict[str, Value | None] = {
-        "title": body.title,
-        "tags": list(body.tags) or None,
-        "lang": body.lang,
-        "excerpt": body.excerpt or None,
-        "sketch": body.sketch,
-        "page_sketch": body.page_sketch,
-        "payload": None if body.payload is None else write_payload(body.payload),
-        "derived_from": None if body.derived_from is None else CidLink(body.derived_from),
-        "links": [CidLink(cid) for cid in body.links] or None,
-        "targets": body.targets,
-        "handle": body.handle,
-        "path": body.path,
-        "was": [CidLink(cid) for cid in body.was] or None,
-        "mentions": list(body.mentions) or None,
-        "editors": body.editors,
-        "annex": None if body.annex is None else CidLink(body.annex),
-        "owner": body.owner,
-        "formerly": body.formerly,
-        "rank": body.rank,
-        "placed": body.placed,
-        "source": body.source,
-        "joined": body.joined or None,
-        "writers": list(body.writers) or None,
-        "draft": body.draft,
-        "cleaned": body.cleaned,
-        "ended": body.ended,
-        "onward": body.onward or None,
-        "referral": _some(asker=way.asker, readers=way.readers) if (way := body.referral) else None,
-        "url": body.url,
-        "name": body.name,
-        "vectors": {vector.model: vector.data for vector in body.vectors} or None,
-    }
-    return {name: value for name, value in fields.items() if value is not None}
+def _write_item(body: Item) -> dict[str, Value]:
+    fields: dict[str, Value] = {"title": body.title}
+    for name, value, absent in zip(_ITEM_FIELDS, _item_values(body), _ABSENT, strict=True):
+        if value != absent:
+            fields[name] = _ITEM_FIELDS[name].write(value)
+    return fields
+
+
+def repeated_fields(body: Item) -> dict[str, Any]:
+    """Select the fields that the next version takes from this one."""
+    return {name: getattr(body, name) for name, field in _ITEM_FIELDS.items() if field.is_repeated}
 
 
 def _read_comment(fields: Fields) -> Comment:
@@ -298,6 +249,68 @@ def _write_grant(body: Body) -> dict[str, Value]:
 def _some(**fields: Value | None) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value is not None and value != ""}
 
+
+class _Field(NamedTuple):
+    """The codec of an item's optional field. `read` returns None for a value that counts as absent."""
+
+    read: Callable[[Fields, str], Any]
+    write: Callable[[Any], Value] = lambda value: value
+    is_repeated: bool = False
+
+
+def _text(most: int) -> _Field:
+    return _Field(lambda fields, name: fields.optional_text(name, most))
+
+
+def _bytes(is_size: Callable[[int], bool]) -> _Field:
+    return _Field(lambda fields, name: _read_added(fields, name, is_size))
+
+
+def _added(read: Callable[[Fields, str, int], object], most: int = 0) -> Callable[[Fields, str], Any]:
+    return lambda fields, name: fields.added(name, read, most)
+
+
+def _links(ids: Iterable[Cid]) -> Value:
+    return [CidLink(cid) for cid in ids]
+
+
+_ITEM_FIELDS = {
+    "tags": _Field(lambda f, name: f.texts(name, limits.TAGS, limits.TAG_BYTES), list),
+    "lang": _text(limits.LANG_BYTES),
+    "excerpt": _text(limits.EXCERPT_BYTES),
+    "sketch": _Field(lambda f, name: f.optional_bytes(name, 1, limits.SKETCH_BYTES)),
+    "payload": _Field(lambda f, name: read_payload(f.take(name)), write_payload),
+    "derived_from": _Field(Fields.optional_record, CidLink, is_repeated=True),
+    "links": _Field(lambda f, name: f.records(name, limits.LINKS), _links),
+    "url": _text(limits.URL_BYTES),
+    "name": _text(limits.NAME_BYTES),
+    "vectors": _Field(
+        lambda f, name: _read_vectors(f.take(name)), lambda v: {one.model: one.data for one in v}
+    ),
+    "page_sketch": _bytes(lambda _: True),
+    "targets": _bytes(lambda size: size % ENTRY_BYTES == 0),
+    "handle": _bytes(lambda size: size == HANDLE_BYTES),
+    "path": _Field(_added(read_path, limits.PATH_BYTES)),
+    "was": _Field(_added(Fields.records, limits.EARLIER_ITEMS), _links),
+    "annex": _Field(_added(lambda f, name, _: f.record(name)), CidLink, is_repeated=True),
+    "mentions": _Field(_added(Fields.authors, limits.MENTIONS), list),
+    "editors": _Field(_added(Fields.text, limits.NAME_BYTES)),
+    "owner": _Field(lambda f, _: read_owner(f)),
+    "formerly": _bytes(lambda size: size in _FORMERLY_SIZES),
+    "rank": _Field(_added(read_rank, limits.RANK_BYTES)),
+    "placed": _Field(read_time),
+    "source": _bytes(lambda size: size == HANDLE_BYTES),
+    "joined": _Field(_read_true),
+    "writers": _Field(_added(Fields.authors, limits.WRITERS), list),
+    "draft": _bytes(lambda size: size in limits.DRAFT_SIZES),
+    "cleaned": _Field(read_time),
+    "ended": _Field(lambda f, _: read_ended(f)),
+    "onward": _Field(_read_true, is_repeated=True),
+    "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
+}
+"""One row for each attribute of `Item` but the title. Its default there stands for an absent field."""
+_item_values = attrgetter(*_ITEM_FIELDS)
+_ABSENT = _item_values(Item(""))
 
 _READERS: dict[str, Callable[[Fields], Body]] = {
     **dict.fromkeys(ITEM_KINDS, _read_item),

@@ -66,7 +66,7 @@ def last_versions(
         written = {old for one in annexes_of(db, page) for old in body_of(one).was}
         for held in (one for one in annexes.carried if one.record.item_id not in written):
             draft = new_item_draft(env.store, held, annexes.audience, people)
-            drafts.append(replace(draft, annex=page, is_attached=True))
+            drafts.append(replace(draft, is_attached=True).stating(annex=page))
     for one in (plan.item, *plan.attachments):
         new = copies[one.id]
         if one.ending is Ending.NOTICE:

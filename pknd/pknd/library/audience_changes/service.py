@@ -248,27 +248,28 @@ class ItemReaders:
         store, people = self._env.store, self._publisher.people
         draft = new_item_draft(store, one.held, plan.audience, people)
         if one is not plan.item:
-            return replace(draft, is_attached=True, handle=None)
+            return replace(draft, is_attached=True).stating(handle=None)
         targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
             cid: Cid(to) for href, to in targets.items() if (cid := named_item(href)) and len(to) == len(cid)
         }
         captured = replace(with_ids(draft.captured, ids), kind=plan.kind)
         targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(captured)}
-        draft = replace(draft, captured=captured, path=plan.path, rank=plan.rank, targets=targets)
+        draft = replace(draft, captured=captured, targets=targets).stating(path=plan.path, rank=plan.rank)
         if one.outdated is not None:
             # It merges with what the new readers have written since.
             draft = replace(draft, item=one.outdated.record.id, replaces=(one.outdated.record.id,))
         if plan.base is not None:
             replaces = store.read_now(partial(replaced_with, bases=[plan.base.record.id]))
-            draft = replace(draft, item=plan.base.record.item_id, replaces=replaces, path=None, rank=None)
-        draft, body = replace(draft, source_hash=plan.source), body_of(one.held)
+            draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
+            draft = draft.stating(path=None, rank=None)
+        draft, body = draft.stating(source=plan.source), body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.
             if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
-                draft = replace(draft, derived_from=source, links=origin_of(body))
-        return replace(draft, was=(), handle=None) if one.ending is Ending.STAYS else draft
+                draft = draft.stating(derived_from=source, links=origin_of(body))
+        return draft.stating(was=(), handle=None) if one.ending is Ending.STAYS else draft
 
     def _check_file(self, db: sqlite3.Connection, item: Item) -> None:
         if item.payload is None or item.payload.size > _SECRET_BYTES:

@@ -99,9 +99,9 @@ def annex_drafts(
         if audience in (PRIVATE, one.record.audience)
     }
     return [
-        replace(one, audience=audience, annex=new, is_attached=True)
+        replace(one, audience=audience, is_attached=True).stating(annex=new)
         for one in drafts
-        if one.handle not in written
+        if one.fields.handle not in written
     ]
 
 
@@ -144,7 +144,7 @@ def _proof(
     captured = Captured(
         ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
-    return [Draft(captured, PRIVATE, handle=_handle(b"file", (one.record for one in said)))]
+    return [Draft(captured, PRIVATE).stating(handle=_handle(b"file", (one.record for one in said)))]
 
 
 def _listing(
@@ -176,7 +176,7 @@ def _listing(
     title = clipped(f"{what} of {title}", TITLE_BYTES)
     text = "".join((f"{_UNSIGNED}\n" if signers else "This copy is not signed.\n", *signers, *comments))
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return Draft(captured, PRIVATE, handle=_handle(b"list", remarks), is_by_others=True)
+    return Draft(captured, PRIVATE, is_by_others=True).stating(handle=_handle(b"list", remarks))
 
 
 def _handle(kind: bytes, records: Iterable[Record]) -> bytes:

@@ -62,7 +62,7 @@ class Erasing:
             # An outdated plan may lack its versions, so check it in the snapshot that reads them.
             draft = await self._store.read(partial(self._version, state=state, version=plan.version))
             made = await self._publisher.sign(
-                [replace(draft, cleaned=cleaned, ended=plan.ended, premises=premises)]
+                [replace(draft, premises=premises).stating(cleaned=cleaned, ended=plan.ended)]
             )
         new = made[0].record if made else None
         drafts = await self._store.read(partial(_drafts, plan=plan, new=new, cleaned=cleaned))

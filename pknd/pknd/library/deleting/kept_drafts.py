@@ -48,7 +48,7 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     parts = bytes([bool(texts), bool(lines), bool(hidden)])
     handle = _handle([parts, *(one.id for one in words.lost)])
-    return [Draft(captured, PRIVATE, handle=handle, is_by_others=True), *files]
+    return [Draft(captured, PRIVATE, is_by_others=True).stating(handle=handle), *files]
 
 
 def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Draft:
@@ -57,7 +57,7 @@ def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Draft:
     text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
     title = _title(title, item)
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return Draft(captured, PRIVATE, handle=_handle([item, text.encode()]), is_by_others=True)
+    return Draft(captured, PRIVATE, is_by_others=True).stating(handle=_handle([item, text.encode()]))
 
 
 def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
@@ -78,7 +78,7 @@ def _file(words: ErasedWords, version: Record) -> Draft:
     title = _title(words.own_field(version, body.title), words.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     captured = Captured(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
-    return Draft(captured, PRIVATE, same_as=version, handle=_handle([version.id]))
+    return Draft(captured, PRIVATE, same_as=version).stating(handle=_handle([version.id]))
 
 
 def _title(title: str | None, item: Cid) -> str:

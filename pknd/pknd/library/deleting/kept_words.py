@@ -131,7 +131,9 @@ class KeptWords:
                 if one.draft.same_as is not None:
                     hand_over_content(db, one.draft.same_as, one.record)
             for draft, copy in (*plan.written, *((one.draft, one.record.id) for one in made)):
-                note_copy(db, copy, draft.handle or b"", draft.captured.title, plan.eraser, plan.has_moved)
+                note_copy(
+                    db, copy, draft.fields.handle or b"", draft.captured.title, plan.eraser, plan.has_moved
+                )
             put_missed_drafts(db, plan.missed)
             note_drafted(db, plan.late)
             forget_saved(db, item, plan.borrowed)
@@ -155,7 +157,7 @@ class KeptWords:
         drafts = kept_drafts(words, self._publisher.people)
         drafts += kept_signatures(db, self._env, self._publisher.people, saved)
         causes = (one.record for one in reversed(saved) if one.record.kind in (DROP, "retraction"))
-        found = [(one, first_copy(db, one.handle or b"", one.captured.title)) for one in drafts]
+        found = [(one, first_copy(db, one.fields.handle or b"", one.captured.title)) for one in drafts]
         borrowed = words.borrowed()
         return _Plan(
             _no_further_erasure(db, item, borrowed),

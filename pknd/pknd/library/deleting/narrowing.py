@@ -42,7 +42,9 @@ class Narrowing:
     def add(self, attachment: Attachment, audience: str) -> None:
         """Sign one more copy. Blocking. Raises DomainError if a content is missing, or the disk is full."""
         draft = new_item_draft(self._store, attachment.held, audience, self._publisher.people)
-        copy = self._publisher.make_file(replace(draft, links=attachment.item.links, is_attached=True))
+        copy = self._publisher.make_file(
+            replace(draft, is_attached=True).stating(links=attachment.item.links)
+        )
         new = self.new | {attachment.held.record.item_id: copy.record.id}
         self._notes |= {
             note.record.item_id: self._note(note.record.item_id, new) for note in attachment.notes
@@ -77,10 +79,9 @@ def _relinked(store: Store, note: ItemState, new: Mapping[Cid, Cid], people: Peo
         drafts.append(
             replace(
                 draft_next(note, record, captured, replaced_by(found, [record.id]), has_new_text=False),
-                links=tuple(new.get(one, one) for one in item.links),
                 source=next((one.file for one in sources if one.record == record.id), None),
                 targets={href: new.get(Cid(one), one) for href, one in targets.items()},
                 premises=(same_heads(note),),
-            )
+            ).stating(links=tuple(new.get(one, one) for one in item.links))
         )
     return drafts

@@ -194,8 +194,8 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
     # Unlike a next version, the placeholder keeps no field of the erased ones but the hash of their file.
-    draft = Draft(
-        captured, state.audience or PUBLIC, state.item, replaces, source_hash=source_hash_of(db, state)
+    draft = Draft(captured, state.audience or PUBLIC, state.item, replaces).stating(
+        source=source_hash_of(db, state)
     )
     notes: tuple[str, ...] = ()
     if view is not None:
@@ -234,7 +234,7 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
     if plan.raises_level and len(state.wording.merged) == 1 and _has_own_text(db, state):
         # A colleague may have merged the current version with one that has the words. That must be late.
         copy = rewritten(db, state, view, EditRequest())
-        return replace(plan, version=lambda store: replace(copy(store), is_join=True))
+        return replace(plan, version=lambda store: copy(store).stating(joined=True))
     if len(state.wording.merged) < 2:
         return replace(plan, about=next(iter(state.wording.merged), None))
     return replace(plan, version=rewritten(db, state, view, EditRequest()))

@@ -51,7 +51,9 @@ async def keep_words(
 
     def finish(db: sqlite3.Connection) -> None:
         for one in made:
-            note_copy(db, one.record.id, one.draft.handle or b"", one.draft.captured.title, eraser, has_moved)
+            note_copy(
+                db, one.record.id, one.draft.fields.handle or b"", one.draft.captured.title, eraser, has_moved
+            )
         delete(db)
         erasure_needed(db)
 
@@ -112,7 +114,7 @@ def _plan(
     if is_meant or not passages:
         return None, None, order
     note = kept_typing(item, title, passages)
-    return note, first_copy(db, note.handle or b"", note.captured.title), order
+    return note, first_copy(db, note.fields.handle or b"", note.captured.title), order
 
 
 def typed_in_trees(db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]) -> list[str]:

@@ -89,9 +89,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
             audience,
             expires=held.record.expires,
             web_page_text=web_page_text(db, held.record) or "",
-            handle=handle_of(db, old),
-            was=state_of(db, old).lineage,
-        )
+        ).stating(handle=handle_of(db, old), was=state_of(db, old).lineage)
     )
 
 
@@ -116,7 +114,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
     captured = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
     replaces = replaced_by(versions(db, record.item_id), [one.record.id for one in heads])
     draft = draft_next(state := state_of(db, record.item_id), record, captured, replaces)
-    return replace(draft, links=(), derived_from=None, is_notice=True, premises=(same_heads(state),))
+    return replace(draft, is_notice=True, premises=(same_heads(state),)).stating(links=(), derived_from=None)
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:

@@ -69,7 +69,8 @@ def cutting_draft(
         captured = replace(captured, title=captured.title or title_from(captured.text or ""))
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
-    return Draft(captured, audience, links=(origin,), written_at=path, derived_from=held.record.id), notes
+    draft = Draft(captured, audience, written_at=path)
+    return draft.stating(links=(origin,), derived_from=held.record.id), notes
 
 
 def _readers(

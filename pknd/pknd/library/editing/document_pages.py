@@ -127,7 +127,7 @@ class DocumentPages:
         if isinstance(planned, Unchanged):
             return Converted(planned.record, planned.notes, is_unchanged=True)
         draft = with_source_hash(
-            replace(planned.draft, path=given_folder(request.folder) or planned.draft.path)
+            planned.draft.stating(path=given_folder(request.folder) or planned.draft.fields.path)
         )
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, None, draft.audience)
@@ -168,7 +168,9 @@ class DocumentPages:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         title = page.captured.title if item.title == item.name else item.title
         captured = replace(page.captured, kind=ItemKind.PAGE, title=title, tags=item.tags)
-        draft = Draft(captured, record.audience or PUBLIC, path=state.path, premises=(same_heads(state),))
+        draft = Draft(captured, record.audience or PUBLIC, premises=(same_heads(state),)).stating(
+            path=state.path
+        )
         known = {href: parse_cid(one) for href, one in linked.items()}
         known[quote(page.original or "")] = record.item_id
         return Converted(*await self._publish(draft, page, path, known))

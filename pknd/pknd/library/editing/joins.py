@@ -9,7 +9,6 @@ from __future__ import annotations
 import math
 import sqlite3
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.control.status import LogLevel
@@ -130,7 +129,7 @@ class Joins:
         if (draft := await store.read(lambda db: restated(db, store.files, state, me))) is None:
             return False
         try:
-            await self._publisher.publish([replace(draft, is_join=True)])
+            await self._publisher.publish([draft.stating(joined=True)])
         except Overtaken:
             pass  # The change of the item causes another turn.
         except DomainError as error:

@@ -170,8 +170,8 @@ def merged_draft(
         links=links_of(without_comments(text)),
     )
     draft = draft_next(merging.state, record, captured, replaced_with(db, [one.record.id for one in own]))
-    links = (*draft.links, *(one.record.item_id for one in merging.others))
-    return replace(draft, audience=merging.audience, links=tuple(dict.fromkeys(links))), notes
+    links = (*draft.fields.links, *(one.record.item_id for one in merging.others))
+    return replace(draft, audience=merging.audience).stating(links=tuple(dict.fromkeys(links))), notes
 
 
 def _written_from(held: Held) -> tuple[Cid, ...]:

@@ -105,10 +105,8 @@ def plan_join(
             return replace(
                 draft,
                 captured=replace(draft.captured, text=whole, data=data, size=len(data), links=links_of(text)),
-                is_join=True,
                 is_by_others=True,
-                shared_draft=draft_field(field, joined((clock, theirs))),
-            )
+            ).stating(joined=True, draft=draft_field(field, joined((clock, theirs))))
     return None
 
 

@@ -109,11 +109,9 @@ def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
     return state.is_attached and not is_standalone(db, state.item)
 
 
-def as_annex(body: Item, page: Cid | None) -> Item:
+def as_annex(body: Item) -> Item:
     # The link lets the page find it, also in earlier releases.
-    return (
-        body if page is None else replace(body, annex=page, links=tuple(dict.fromkeys((page, *body.links))))
-    )
+    return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
 
 def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[Held]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pkn_protocol.records import limits
-from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured
 from pknd.formats.capture.fields.language import language_note
@@ -48,24 +49,17 @@ def analysed_part(text: str) -> str:
     return text.encode("utf-8", errors="replace")[:ANALYSED_TEXT_BYTES].decode("utf-8", errors="ignore")
 
 
-def item_body(
-    captured: Captured,
-    analysed: Analysed,
-    *,
-    payload: Payload | None,
-    links: tuple[Cid, ...] = (),
-    derived_from: Cid | None = None,
-) -> Item:
+def item_body(fields: Item, captured: Captured, analysed: Analysed, *, payload: Payload | None) -> Item:
     """Build the body of an item's record. Truncate long texts, and drop tags and links over the limit."""
-    return Item(
+    return replace(
+        fields,
         title=analysed.title,
         tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in captured.tags)[: limits.TAGS],
         lang=analysed.lang,
         excerpt=analysed.excerpt,
         sketch=analysed.packed,
         payload=payload,
-        derived_from=derived_from,
-        links=links[: limits.LINKS],
+        links=fields.links[: limits.LINKS],
         url=captured.url,
         name=clipped(captured.name, limits.NAME_BYTES) if captured.name else None,
     )

@@ -7,13 +7,14 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Concatenate, ParamSpec
 
 from pkn_protocol.pages.rules import ATTACHED, MOVED
 from pkn_protocol.records.batches import BATCH
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.hidden import Insertion
-from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Body, Item, Record, Referral
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import NOWHERE
@@ -62,6 +63,14 @@ from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_web_page
 
+_P = ParamSpec("_P")
+_NO_FIELDS = Item("")
+
+
+def _setter(_: Callable[Concatenate[str, _P], Item]) -> Callable[Concatenate[Draft, _P], Draft]:
+    """Make a method that sets fields. The type checker takes its keywords from `Item`."""
+    return lambda draft, /, *_, **fields: replace(draft, fields=replace(draft.fields, **fields))
+
 
 @value_class
 class Draft:
@@ -71,7 +80,9 @@ class Draft:
     audience: str
     item: Cid | None = None  # None for a new item
     replaces: tuple[Cid, ...] = ()
-    links: tuple[Cid, ...] = ()
+    fields: Item = _NO_FIELDS
+    """The record's fields that its content does not give. The folder, rank, `was`, editors and level of an
+    existing item stay as they are unless they are stated."""
     source: SourceFile | None = None
     """The source file on disk that the draft was read from."""
     moved_from: Path | None = None
@@ -79,46 +90,26 @@ class Draft:
     traces: bool = False  # keep the camera metadata of a picture or video
     same_as: Record | None = None
     """An existing version whose binary content the draft reuses."""
-    derived_from: Cid | None = None
-    """The version that the draft is an excerpt of."""
     expires: int | None = None
     """When the item expires and is deleted on all machines, in ms since 1970."""
     web_page_text: str = ""
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
-    handle: bytes | None = None
-    """A temporary id, so that texts signed before this item can already link to it."""
     written_at: Path | None = None
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
-    annex: Cid | None = None  # the page whose earlier signatures or comments it holds
-    path: str | None = None
-    """The item's folder. If `path`, `rank`, `was` or `editors` is unset, the item keeps its current value."""
-    rank: str | None = None
-    was: tuple[Cid, ...] = ()  # the item's ids before its audience changes
-    editors: str | None = None
     is_by_others: bool = False
     """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
     is_notice: bool = False
     """Whether it is the "This has moved" version that ends an old item after an audience change."""
-    is_join: bool = False
-    """Whether the draft only stores the automatic merge of the versions that it replaces."""
-    source_hash: bytes | None = None
-    """The record's `source` field, which lets a colleague's import of the same file find this item."""
-    writers: tuple[AuthorId, ...] = ()
-    shared_draft: bytes | None = None
-    """The record's `draft` field. Like `writers`, it is set only for a text typed in a shared draft."""
     hides_as_before: bool = False
     """Whether a passage that an earlier release hid from the item's readers stays hidden."""
-    cleaned: int | None = None
-    """The new level, if the version erases words. Any other version repeats the level of its bases."""
-    ended: str | None = None
     batch: bytes | None = None  # shared by the first versions of one import
-    onward: bool = False
-    referral: Referral | None = None
     premises: tuple[Premise, ...] = ()
+
+    stating = _setter(Item)
 
     @property
     def extra(self) -> dict[str, Value]:
@@ -253,9 +244,7 @@ class Publisher:
             else same_payload(draft.same_as)
         )
         payload = None if plan is None else plan.payload
-        body: Item = item_body(
-            captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
-        )
+        body = item_body(draft.fields, captured, analysed, payload=payload)
         body, time, text = self._completed(body, draft)
         if text is not None and text != draft.captured.text:
             return self.make(replace(draft, captured=_respelled(draft.captured, text)), analysed)
@@ -271,7 +260,7 @@ class Publisher:
 
     def _would_reveal(self, draft: Draft) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
-        items = draft.was if draft.item is None else (draft.item,)
+        items = draft.fields.was if draft.item is None else (draft.item,)
         if not items or not (passages := former_comments(draft.captured)):
             return False
         return self._env.store.read_now(lambda db: was_hidden(db, passages, items, self.people.me))
@@ -387,22 +376,7 @@ class Publisher:
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
         hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
-        body = replace(
-            with_web_page(body, draft.web_page_text) if draft.web_page_text else body,
-            path=draft.path,
-            rank=draft.rank,
-            was=draft.was,
-            editors=draft.editors,
-            handle=draft.handle if item is None else None,
-            source=draft.source_hash,
-            joined=draft.is_join,
-            writers=draft.writers,
-            draft=draft.shared_draft,
-            ended=draft.ended,
-            onward=draft.onward,
-            referral=draft.referral,
-        )
-        body = as_annex(body, draft.annex)
+        body = as_annex(with_web_page(body, draft.web_page_text) if draft.web_page_text else body)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
         def linked(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:
@@ -417,7 +391,7 @@ class Publisher:
             state = state_of(db, item)
             time = version_time(db, state, draft.replaces, now)
             new = with_lasting(self._opened(body, draft, state.kind), state, time)
-            new = replace(new, cleaned=draft.cleaned or level_of(db, state, draft.replaces) or None)
+            new = replace(new, cleaned=draft.fields.cleaned or level_of(db, state, draft.replaces) or None)
             if not draft.web_page_text and new.url is not None and draft.replaces:
                 new = with_web_page_of(db, new, draft.replaces[0])
             new, text = linked(db, replace(new, handle=handle_of(db, item)))
@@ -444,7 +418,7 @@ class Publisher:
     ) -> tuple[Targets, str | None]:
         item, text = draft.item, None
         path = draft.written_at if draft.source is None else draft.source.path
-        before = filter(None, (*draft.replaces, draft.derived_from))
+        before = filter(None, (*draft.replaces, draft.fields.derived_from))
         stated = draft.targets or next_targets(
             db,
             hrefs,

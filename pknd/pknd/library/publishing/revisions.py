@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.bodies import repeated_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.captured import Captured
@@ -33,12 +34,8 @@ def draft_next(
         base.audience or PUBLIC,
         base.item_id,
         replaces,
-        origin_of(body) if has_new_text else body.links,
+        Item("", links=origin_of(body) if has_new_text else body.links, **repeated_fields(body)),
         same_as=base if keeps_content and not has_new_text else None,
-        derived_from=body.derived_from,
-        annex=body.annex,
-        onward=body.onward,
-        referral=body.referral,
         expires=base.expires,
         premises=(goes_on(state, base.id),),
     )

@@ -103,7 +103,7 @@ class Folders:
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
         kind = ItemKind.PAGE if circle else ItemKind.NOTE
         front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME)
-        await self._publisher.publish([Draft(front, tree, path=path)])
+        await self._publisher.publish([Draft(front, tree).stating(path=path)])
         # An earlier folder at this path may have left its title.
         await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
         return path

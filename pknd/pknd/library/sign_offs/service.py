@@ -378,7 +378,7 @@ class SignOffs:
         )
         if draft is None:
             return None
-        [made] = await self._publisher.publish([replace(draft, is_join=True)])
+        [made] = await self._publisher.publish([draft.stating(joined=True)])
         return made.record.id
 
     def _settled(self, ledger: Ledger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:

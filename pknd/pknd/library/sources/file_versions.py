@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -73,10 +72,10 @@ def with_source_hash(draft: Draft) -> Draft:
     """
     name = draft.captured.name
     if draft.source is None or not name or name_in(draft.audience) is None:
-        return replace(draft, source_hash=None) if draft.source_hash else draft
-    if draft.path is None and draft.source_hash is not None:
+        return draft.stating(source=None) if draft.fields.source else draft
+    if draft.fields.path is None and draft.fields.source is not None:
         return draft
-    return replace(draft, source_hash=source_hash(draft.path or TOP, name))
+    return draft.stating(source=source_hash(draft.fields.path or TOP, name))
 
 
 def lasting_source_hash(

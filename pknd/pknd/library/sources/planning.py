@@ -246,7 +246,8 @@ def next_version(
         if state.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
             captured = replace(captured, kind=ItemKind.PAGE)
         # A colleague's item goes on, whatever becomes of the user's copy of its file.
-        return replace(draft, captured=captured, was=state.lineage if is_own(state, people.me) else ()), None
+        was = state.lineage if is_own(state, people.me) else ()
+        return replace(draft, captured=captured).stating(was=was), None
     came, own, title = (
         (get(db, source.record) or current).record,
         own_heads(db, state, people.me),
@@ -272,10 +273,8 @@ def next_version(
         premises=plan.premises,
         source=plan.file,
         moved_from=plan.moved_from,
-        source_hash=lasting_source_hash(db, state, came, captured.name),
-        cleaned=level_of_file(db, state),
         expires=None,
-    )
+    ).stating(source=lasting_source_hash(db, state, came, captured.name), cleaned=level_of_file(db, state))
     note: str | None = None
     if source.digest == ADDED_TO:
         captured, note = _added_to(db, files, newest, captured, title=title)
@@ -360,8 +359,6 @@ def with_links(
     return replace(
         draft_next(state, record, same, replaced_with(db, [record.id])),
         premises=(*plan.premises, same_heads(state)),
-        cleaned=level_of_file(db, state),
         source=plan.file,
         targets=links,
-        source_hash=lasting_source_hash(db, state, record, captured.name),
-    )
+    ).stating(cleaned=level_of_file(db, state), source=lasting_source_hash(db, state, record, captured.name))

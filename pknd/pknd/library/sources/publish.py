@@ -144,13 +144,13 @@ def prepare(
     if isinstance(planned, Unchanged):
         return planned
     if (folder := given_folder(request.folder)) is not None:
-        planned = replace(planned, draft=replace(planned.draft, path=folder))
+        planned = replace(planned, draft=planned.draft.stating(path=folder))
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
     if request.onward:
         if planned.draft.captured.kind is not ItemKind.QUESTION:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward`")
-        planned = replace(planned, draft=replace(planned.draft, onward=True))
+        planned = replace(planned, draft=planned.draft.stating(onward=True))
     planned = replace(planned, draft=with_source_hash(planned.draft))
     if not request.secret:
         check_secret(request.path, request.text, planned.draft.audience)

@@ -106,7 +106,7 @@ class Enclosures:
             name=name,
             is_copied=True,
         )
-        draft = Draft(captured, PRIVATE, links=(wanted.entry.item_id,), expires=wanted.entry.expires)
+        draft = Draft(captured, PRIVATE, expires=wanted.entry.expires).stating(links=(wanted.entry.item_id,))
         [made] = await self._publisher.publish([draft])
         return made.record
 

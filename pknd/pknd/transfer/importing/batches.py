@@ -181,11 +181,11 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
-            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number)))
+            draft = with_source_hash(draft.stating(path=self._placing.paths.get(number)))
             if self.mark and draft.item is None and name_in(draft.audience):
                 draft = replace(draft, batch=self.mark)
             if targets or handle or self._traces:
-                draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
+                draft = replace(draft, targets=targets, traces=self._traces).stating(handle=handle)
             is_converted = survey.unfolded.conversions.is_page(survey.path(number))
             kind = draft.captured.kind
             if (self._plans[number].as_page and kind is ItemKind.NOTE) or (

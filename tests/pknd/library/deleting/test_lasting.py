@@ -278,7 +278,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
         forged = draft_next(first_state(first), first, text, (first.id,))
-        await ben.daemon.library.publisher.publish([replace(forged, cleaned=ben.env.now())])
+        await ben.daemon.library.publisher.publish([forged.stating(cleaned=ben.env.now())])
         await settle(20)
         assert await text_of(cy.daemon, item) == "Nonsense.\n"
         [draft] = await drafts(cy)

@@ -101,7 +101,7 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
         merged = await seen(ann, item)
         captured = replace(capture_markdown(merged.text or "", fallback_title=""), kind=ItemKind.PAGE)
         team, bases = find_audience(ann.social.people.view, "team"), (*merged.shown, item)
-        join = Draft(captured, team, parse_cid(item), tuple(map(parse_cid, bases)), is_join=True)
+        join = Draft(captured, team, parse_cid(item), tuple(map(parse_cid, bases))).stating(joined=True)
         await ann.library.publisher.publish([join])
         assert (len(merged.shown), len((await seen(ann, item)).verdicts)) == (2, 1)
         await ann.library.items.edit(item, EditRequest(text="Other."))

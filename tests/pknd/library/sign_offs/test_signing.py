@@ -115,7 +115,9 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
         for words, counts in (("Two", True), ("Forged", False)):
             captured = capture_markdown(f"# Rules\n\n{words}.\n", fallback_title="")
             heads = tuple(map(parse_cid, (await seen(ben.daemon, item)).heads))
-            draft = Draft(replace(captured, kind=ItemKind.PAGE), audience, version, heads, is_join=True)
+            draft = Draft(replace(captured, kind=ItemKind.PAGE), audience, version, heads).stating(
+                joined=True
+            )
             await ben.daemon.library.publisher.publish([draft])
             await settle()
             standing = (await seen(ann.daemon, item)).sign_offs
