@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ENDED_MOVED, Body, Record
 from pknd.daemon import Daemon
 from pknd.library.deleting.plans import erase_item
-from pknd.library.publishing.gate import Gate, RecordDraft, expect_added, sign_draft
+from pknd.library.publishing.gate import Gate, UnsignedRecord, expect_added, sign_draft
 from pknd.library.publishing.premises import Premise
 from pknd.library.publishing.publisher import Made
 from pknd.storage.store.records.former_members import DELETING_KINDS
@@ -31,7 +31,7 @@ async def key_of(daemon: Daemon, audience: str) -> EpochKey:
     return key
 
 
-async def forge(daemon: Daemon, *drafts: RecordDraft) -> None:
+async def forge(daemon: Daemon, *drafts: UnsignedRecord) -> None:
     """Store and send records, whatever the user's role."""
     env = daemon.storage.env
 
@@ -47,7 +47,7 @@ async def forge(daemon: Daemon, *drafts: RecordDraft) -> None:
 async def write_record(
     daemon: Daemon, kind: str, body: Body, audience: str | None = None, **fields: Any
 ) -> None:
-    await forge(daemon, RecordDraft(kind, audience, body=body, premises=(), **fields))
+    await forge(daemon, UnsignedRecord(kind, audience, body=body, premises=(), **fields))
 
 
 async def end_as_moved(daemon: Daemon, item: str) -> None:
@@ -63,10 +63,10 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
     publisher = daemon.library.publisher
     commit = publisher.commit
 
-    def is_stored(one: Made | RecordDraft) -> bool:
+    def is_stored(one: Made | UnsignedRecord) -> bool:
         return (one.draft if isinstance(one, Made) else one).item != parse_cid(before)
 
-    async def commit_part(records: list[Made | RecordDraft], *_: Premise) -> None:
+    async def commit_part(records: list[Made | UnsignedRecord], *_: Premise) -> None:
         await commit(list(takewhile(is_stored, records)))
         raise InterruptedError
 

@@ -28,8 +28,8 @@ from pkn_protocol.records.model import Comment, Record
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.contents.payloads import plan_payload
-from pknd.library.publishing.gate import Gate, RecordDraft, sign_draft
-from pknd.library.publishing.publisher import Draft, Made
+from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
+from pknd.library.publishing.publisher import Made, UnsignedVersion
 from tests.support.authoring import seen
 from tests.support.inside import Inside
 from tests.support.office import invite, join
@@ -74,7 +74,7 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
                 (shown.text or "").replace(place, f"{place} {next(marks)}"),
                 map(parse_cid, shown.shown),
             )
-            await write(person, [Draft(_page(text), _circle(anna), parse_cid(item), tuple(heads))])
+            await write(person, [UnsignedVersion(_page(text), _circle(anna), parse_cid(item), tuple(heads))])
 
     async def tick() -> None:
         [(name, wish)] = re.findall(r'name="(done|open)" value="([^"]+)"', tick_view[0])[:1]
@@ -134,7 +134,9 @@ async def many_comments(folder: Path, stages: Stages) -> None:
         for comments, measure in stages.items():
             item = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}"))
             said = (
-                RecordDraft("comment", audience, item, body=Comment(item, f"Week {n} is mine."), premises=())
+                UnsignedRecord(
+                    "comment", audience, item, body=Comment(item, f"Week {n} is mine."), premises=()
+                )
                 for n in range(comments)
             )
             await publisher.commit(list(said))
@@ -150,7 +152,7 @@ async def full_inbox(folder: Path, stages: Stages) -> None:
 
         async def mention(pages: int) -> None:
             texts = (f"# Minutes {next(marks)}\n\n@Anna takes this.\n" for _ in range(pages))
-            await write(bruno, [Draft(_page(text), _circle(anna)) for text in texts])
+            await write(bruno, [UnsignedVersion(_page(text), _circle(anna)) for text in texts])
             await settle()
 
         async def find_one() -> None:
@@ -225,7 +227,7 @@ async def index_page(folder: Path, stages: Stages, links: int) -> None:
             assert len((await seen(anna.daemon, item)).targets) == links
 
 
-async def write(person: Inside, drafts: list[Draft]) -> list[Made]:
+async def write(person: Inside, drafts: list[UnsignedVersion]) -> list[Made]:
     return await person.daemon.library.publisher.publish(drafts)
 
 
@@ -234,7 +236,9 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
     anna = people[0]
     audience, publisher = _circle(anna), anna.daemon.library.publisher
     texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
-    firsts = await write(anna, [Draft(_page(text), audience).stating(path="/ops") for text in texts])
+    firsts = await write(
+        anna, [UnsignedVersion(_page(text), audience).stating(path="/ops") for text in texts]
+    )
     made = list[Made]()
     for first, text in zip(firsts, texts, strict=True):
         earlier = [first.record]
@@ -247,10 +251,10 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
             # The sixth of ten is written beside the fifth.
             replaced = earlier[: -1 if number % 10 == 6 else None][: -REPLACES - 1 : -1]
             ids = tuple(one.id for one in replaced)
-            draft = RecordDraft("page", audience, first.record.id, ids, body=body, premises=())
+            draft = UnsignedRecord("page", audience, first.record.id, ids, body=body, premises=())
             record = sign_draft(people[number % len(people)].env, draft, time=first.record.time + number)
             earlier.append(record)
-            made.append(Made(record, plan, Draft(captured, audience), first.sketch))
+            made.append(Made(record, plan, UnsignedVersion(captured, audience), first.sketch))
 
     def store(some: list[Made], db: sqlite3.Connection) -> None:
         # Each writer's own device seals.

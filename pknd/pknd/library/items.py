@@ -63,9 +63,9 @@ from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import replanning
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
@@ -233,7 +233,7 @@ class Items:
     ) -> Published:
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | RecordDraft | ItemState]:
+        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | UnsignedRecord | ItemState]:
             named = find_record(db, ref)
             state = state_of(db, named.record.item_id)
             if isinstance(named.record.body, Comment):
@@ -255,7 +255,7 @@ class Items:
         named, asked, planned = await store.read(plan)
         if isinstance(planned, EditPlan):
             return await self._write_edit(planned, file, is_suggested=is_suggested)
-        if isinstance(planned, RecordDraft):
+        if isinstance(planned, UnsignedRecord):
             await self._publisher.commit([planned])
             return await self.told(named.record, ("it is out of the trash",) if asked.restore else ())
         if isinstance(named.record.body, Comment):
@@ -528,7 +528,7 @@ class Items:
 
         return await self._env.store.read(work)
 
-    def note_on_place(self, draft: Draft) -> tuple[str, ...]:
+    def note_on_place(self, draft: UnsignedVersion) -> tuple[str, ...]:
         if draft.audience == PRIVATE or draft.traces or self._publisher.keep_metadata:
             return ()
         return (_PLACE,) if keeps_place(draft.captured) else ()

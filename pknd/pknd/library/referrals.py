@@ -35,9 +35,9 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
-from pknd.library.publishing.gate import RecordDraft, retraction_draft
+from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.premises import goes_on, same_heads, same_remarks
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_with_state
 from pknd.library.remarks.service import Remarks, audience_of_remark, check_secret, checked_text
 from pknd.library.search.discovering import Discovering
@@ -121,7 +121,7 @@ class Referrals:
         [made] = await self._publisher.publish([replace(draft, premises=(same_heads(state),))])
         return self._remarks.told(made.record, held)
 
-    def _draft(self, held: Held, audience: str, note: str) -> Draft:
+    def _draft(self, held: Held, audience: str, note: str) -> UnsignedVersion:
         store, record, item = self._env.store, held.record, body_of(held.record)
         note = note and checked_text(without_petnames(self._publisher.people, note), "note")
         check_secret(note, audience)
@@ -129,7 +129,7 @@ class Referrals:
         quoted = "".join(f"> {line}\n" for line in (words or item.title).splitlines())
         asker = self._name(record.author)
         captured = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
-        return Draft(
+        return UnsignedVersion(
             replace(captured, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
             audience,
             is_by_others=True,
@@ -157,7 +157,7 @@ class Referrals:
                     log.event("answer.not_passed_on", LogLevel.WARNING, reason=error.code)
             await changed.wait(gather=_GATHER_SECONDS)
 
-    def _due(self, db: sqlite3.Connection) -> Iterator[RecordDraft]:
+    def _due(self, db: sqlite3.Connection) -> Iterator[UnsignedRecord]:
         """Yield the copies to write."""
         view = self._publisher.people
         copied = {version for _, _, version in self._copies(db)}
@@ -182,7 +182,7 @@ class Referrals:
                     text = self._name(person) + ANSWERS + clipped(words, ANSWER_BYTES)
                     base = tuple(dict.fromkeys((name, version)))
                     copy = Comment(question.record.id, text, base=base, mark=PASSED_ON)
-                    yield RecordDraft(
+                    yield UnsignedRecord(
                         "comment",
                         audience_of_remark(db, question, view),
                         item,

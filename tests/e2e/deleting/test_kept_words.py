@@ -24,7 +24,7 @@ from pkn_protocol.records.model import Retraction
 from pkn_protocol.records.places import Placement
 from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.editing.placing import place_draft
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
@@ -94,7 +94,7 @@ async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
         lambda db: [held.record for one in named if (held := get(db, parse_cid(one)))]
     )
     fields = drop_fields(records, parse_cid(about), state.owner)
-    drafts = [RecordDraft("drop", state.audience, item, *one, premises=()) for one in fields]
+    drafts = [UnsignedRecord("drop", state.audience, item, *one, premises=()) for one in fields]
     await publisher.commit(drafts)
     await settle()
 

@@ -15,9 +15,9 @@ from pknd.library.deleting.plans import Erasure, Order, erase_item, plan_deletio
 from pknd.library.deleting.retract import Retracting
 from pknd.library.editing.copies import body_of, new_item_draft, notice_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import Premise, goes_on, same_heads, same_remarks
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -58,9 +58,9 @@ def last_versions(
     people: PeopleView,
     plan: AudienceChangePlan,
     copies: Mapping[Cid, Record],
-) -> list[Draft]:
+) -> list[UnsignedVersion]:
     """Draft the notices, the annexes, and the private notes with the history of what is deleted."""
-    drafts, page = list[Draft](), copies[plan.item.id].item_id
+    drafts, page = list[UnsignedVersion](), copies[plan.item.id].item_id
     if (annexes := plan.annexes) is not None:
         drafts += annex_drafts(db, env, people, plan.item.id, page, annexes.audience)
         written = {old for one in annexes_of(db, page) for old in body_of(one).was}
@@ -81,7 +81,7 @@ def last_versions(
 
 def deletions(
     db: sqlite3.Connection, retracting: Retracting, people: PeopleView, plan: AudienceChangePlan
-) -> Iterator[Erasure | RecordDraft]:
+) -> Iterator[Erasure | UnsignedRecord]:
     for held in plan.annexes.carried if plan.annexes else ():
         state = state_of(db, held.record.item_id)
         yield plan_deletion(db, held, state, people, Order.ERASE) or retracting.draft(

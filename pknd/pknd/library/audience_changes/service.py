@@ -54,9 +54,9 @@ from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import replanning, same_heads
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
 from pknd.library.versions.successors import note_on_others, replaced_with
@@ -225,7 +225,7 @@ class ItemReaders:
             records.append(made := publisher.make_file(draft))
             return made.record
 
-        def end(db: sqlite3.Connection) -> tuple[list[Draft], list[Erasure | RecordDraft]]:
+        def end(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Erasure | UnsignedRecord]]:
             for check in plan.premises:
                 check(db)  # An outdated plan may lack the records that are read here.
             notes.extend(note_on_former(db, people, plan))
@@ -244,7 +244,7 @@ class ItemReaders:
             await store.erase_traces()
         return copies[plan.item.id], notes
 
-    def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> Draft:
+    def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> UnsignedVersion:
         store, people = self._env.store, self._publisher.people
         draft = new_item_draft(store, one.held, plan.audience, people)
         if one is not plan.item:

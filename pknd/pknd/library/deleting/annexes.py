@@ -27,7 +27,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.deleting.kept_history import comment_section
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.remarks.signature_files import file_name, public_name, signature_file
 from pknd.library.versions.item_text import current_text, held_versions
 from pknd.social.trust.own_circles import PRIVATE
@@ -79,9 +79,9 @@ def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[Held]
 
 def annex_drafts(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old: Cid, new: Cid, audience: str
-) -> list[Draft]:
+) -> list[UnsignedVersion]:
     """Draft the annexes that the page `new` still lacks. It replaces `old`."""
-    state, drafts = state_of(db, old), list[Draft]()
+    state, drafts = state_of(db, old), list[UnsignedVersion]()
     labels = dict[frozenset[Cid], str]()
     for held, said in signed_texts(db, old):
         versions = [one.record for one in held]
@@ -107,9 +107,9 @@ def annex_drafts(
 
 def kept_signatures(
     db: sqlite3.Connection, env: Environment, view: PeopleView, saved: Sequence[Saved]
-) -> list[Draft]:
+) -> list[UnsignedVersion]:
     """Draft the asker's private files of the signatures on texts that a writer has deleted."""
-    held, drafts = {one.record.id: one.record for one in saved if one.record.is_item}, list[Draft]()
+    held, drafts = {one.record.id: one.record for one in saved if one.record.is_item}, list[UnsignedVersion]()
     for base, said in _by_text(
         filter(None, (sign_off_of(one.record) for one in saved if one.is_current))
     ).items():
@@ -134,7 +134,7 @@ def _proof(
     versions: Sequence[Record],
     said: Sequence[SignOff],
     title: str,
-) -> list[Draft]:
+) -> list[UnsignedVersion]:
     try:
         data = signature_file(db, env, view, versions, said)
     except DomainError:
@@ -144,12 +144,12 @@ def _proof(
     captured = Captured(
         ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
-    return [Draft(captured, PRIVATE).stating(handle=_handle(b"file", (one.record for one in said)))]
+    return [UnsignedVersion(captured, PRIVATE).stating(handle=_handle(b"file", (one.record for one in said)))]
 
 
 def _listing(
     view: PeopleView, remarks: Sequence[Record], labels: dict[frozenset[Cid], str], title: str, page: str = ""
-) -> Draft:
+) -> UnsignedVersion:
     """Draft the unsigned text that lists the signers and quotes the comments."""
 
     def name(record: Record) -> str:
@@ -176,7 +176,7 @@ def _listing(
     title = clipped(f"{what} of {title}", TITLE_BYTES)
     text = "".join((f"{_UNSIGNED}\n" if signers else "This copy is not signed.\n", *signers, *comments))
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return Draft(captured, PRIVATE, is_by_others=True).stating(handle=_handle(b"list", remarks))
+    return UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(handle=_handle(b"list", remarks))
 
 
 def _handle(kind: bytes, records: Iterable[Record]) -> bytes:

@@ -18,9 +18,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.library.deleting.plans import Act, Erasure
 from pknd.library.editing.placing import trash_draft
-from pknd.library.publishing.gate import Along, RecordDraft
+from pknd.library.publishing.gate import Along, UnsignedRecord
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
@@ -54,7 +54,7 @@ class Erasing:
         stored = await self._publisher.commit(records, along=along)
         return records[-1].record if isinstance(records[-1], Made) else stored[-1][0]
 
-    async def records(self, plan: Erasure) -> list[Made | RecordDraft]:
+    async def records(self, plan: Erasure) -> list[Made | UnsignedRecord]:
         """Make the records of a deletion plan, for one commit."""
         state, made, premises = plan.state, list[Made](), (same_heads(plan.state), *plan.premises)
         cleaned = next_level(state, self._now()) if plan.raises_level else None
@@ -72,18 +72,20 @@ class Erasing:
             drafts[0] = replace(drafts[0], premises=premises, needs_admin=by_admin, along=along)
         return [*made, *drafts]
 
-    def _version(self, db: sqlite3.Connection, state: ItemState, version: Callable[[Store], Draft]) -> Draft:
+    def _version(
+        self, db: sqlite3.Connection, state: ItemState, version: Callable[[Store], UnsignedVersion]
+    ) -> UnsignedVersion:
         same_heads(state)(db)
         return version(self._store)
 
 
 def _drafts(
     db: sqlite3.Connection, plan: Erasure, new: Record | None, cleaned: int | None
-) -> list[RecordDraft]:
+) -> list[UnsignedRecord]:
     state, about = plan.state, plan.about if new is None else new.id
     fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
     drafts = [
-        RecordDraft(DROP, state.audience, state.item, named, extra, older_keys=True, premises=())
+        UnsignedRecord(DROP, state.audience, state.item, named, extra, older_keys=True, premises=())
         for named, extra in fields
     ]
     # A new version would take the item out of the trash.

@@ -35,7 +35,7 @@ from pknd.library.deleting.plans import (
 from pknd.library.deleting.words import Words
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.premises import same_remarks
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.uploads import with_ids
 from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, read_wording
@@ -204,7 +204,7 @@ def _clean_version(
     view: PeopleView,
     beside: dict[Cid, str],
     earlier: Sequence[str],
-) -> Callable[[Store], Draft]:
+) -> Callable[[Store], UnsignedVersion]:
     """Return a function that drafts a new version of the item, with "[erased]" in place of `words`.
 
     `beside` has the texts of unmerged concurrent versions that will be erased too.
@@ -220,7 +220,7 @@ def _clean_version(
     request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
     draft_of = rewritten(db, state, view, request)
 
-    def draft(store: Store) -> Draft:
+    def draft(store: Store) -> UnsignedVersion:
         made = draft_of(store)
         captured = made.captured
         name, url = (

@@ -17,7 +17,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.deleting.erased_words import ErasedWords
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -26,7 +26,7 @@ _MARK = " (kept)"
 """Title suffix of each private copy, so that links to the original title do not resolve to the copy."""
 
 
-def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
+def kept_drafts(words: ErasedWords, people: PeopleView) -> list[UnsignedVersion]:
     """Draft private items that preserve the user's part of an erased item.
 
     The user's texts and comments go into one note. Each of the user's files becomes a separate item.
@@ -48,16 +48,18 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     parts = bytes([bool(texts), bool(lines), bool(hidden)])
     handle = _handle([parts, *(one.id for one in words.lost)])
-    return [Draft(captured, PRIVATE, is_by_others=True).stating(handle=handle), *files]
+    return [UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(handle=handle), *files]
 
 
-def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Draft:
+def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:
     """Draft a private note that saves the user's unpublished typing when a page is moved or erased."""
     origin = "> You had not published these words when their page was moved or had text erased."
     text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
     title = _title(title, item)
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return Draft(captured, PRIVATE, is_by_others=True).stating(handle=_handle([item, text.encode()]))
+    return UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(
+        handle=_handle([item, text.encode()])
+    )
 
 
 def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
@@ -73,12 +75,12 @@ def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
     return f"> {name} erased this from {circle}. This copy is private."
 
 
-def _file(words: ErasedWords, version: Record) -> Draft:
+def _file(words: ErasedWords, version: Record) -> UnsignedVersion:
     body = body_of(version)
     title = _title(words.own_field(version, body.title), words.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     captured = Captured(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
-    return Draft(captured, PRIVATE, same_as=version).stating(handle=_handle([version.id]))
+    return UnsignedVersion(captured, PRIVATE, same_as=version).stating(handle=_handle([version.id]))
 
 
 def _title(title: str | None, item: Cid) -> str:

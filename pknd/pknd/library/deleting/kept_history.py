@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -39,7 +39,7 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], li
 
 def history_drafts(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, new: Record, people: PeopleView, now: int
-) -> list[Draft]:
+) -> list[UnsignedVersion]:
     """Draft private notes that save the versions and comments of an item that `new` replaces."""
     old, comments = past_of(db, item, now)
     if not (old or comments):
@@ -74,7 +74,7 @@ def history_drafts(
         if one.record.audience == PRIVATE and (kept := stored_text(db, files, one.record))
     }
     captured_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
-    return [Draft(one, PRIVATE) for one in captured_texts if one.text not in saved]
+    return [UnsignedVersion(one, PRIVATE) for one in captured_texts if one.text not in saved]
 
 
 def comment_section(comment: Record, text: str, name: str) -> str:

@@ -24,7 +24,7 @@ from pknd.library.deleting.retract import Retracting
 from pknd.library.publishing.attachments import Attachment
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.premises import Overtaken, Premise, same_result
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
@@ -62,8 +62,8 @@ class _Plan:
 
     premise: Premise
     eraser: AuthorId
-    drafts: Sequence[Draft]
-    written: Sequence[tuple[Draft, Cid]]
+    drafts: Sequence[UnsignedVersion]
+    written: Sequence[tuple[UnsignedVersion, Cid]]
     borrowed: dict[Cid, list[int]]
     missed: Sequence[PrivateDraft]
     late: Sequence[Cid]

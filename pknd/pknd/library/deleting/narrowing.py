@@ -14,9 +14,9 @@ from pknd.library.editing.placing import trash_draft
 from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.view import PeopleView
@@ -32,11 +32,11 @@ class Narrowing:
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store, self._publisher = store, publisher
         self._copies: list[Made] = []
-        self._notes: dict[Cid, Sequence[Made | RecordDraft]] = {}
+        self._notes: dict[Cid, Sequence[Made | UnsignedRecord]] = {}
         self.new: dict[Cid, Cid] = {}
 
     @property
-    def records(self) -> list[Made | RecordDraft]:
+    def records(self) -> list[Made | UnsignedRecord]:
         return [*self._copies, *(record for records in self._notes.values() for record in records)]
 
     def add(self, attachment: Attachment, audience: str) -> None:
@@ -52,7 +52,7 @@ class Narrowing:
         self._copies.append(copy)
         self.new = new
 
-    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[Made | RecordDraft]:
+    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[Made | UnsignedRecord]:
         state = self._store.read_now(partial(state_of, item=item))
         made = self._publisher.make_all(_relinked(self._store, state, new, self._publisher.people))
         if not (made and state.is_trashed):
@@ -63,7 +63,9 @@ class Narrowing:
         return [*made, self._store.read_now(partial(trash_draft, state=state, heads=heads))]
 
 
-def _relinked(store: Store, note: ItemState, new: Mapping[Cid, Cid], people: PeopleView) -> list[Draft]:
+def _relinked(
+    store: Store, note: ItemState, new: Mapping[Cid, Cid], people: PeopleView
+) -> list[UnsignedVersion]:
     """Draft the versions of a note that link to the `new` copies of its attachments."""
     cid = note.item
     found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))

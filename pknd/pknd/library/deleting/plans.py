@@ -33,7 +33,7 @@ from pknd.library.deleting.losses import (
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.premises import Premise, same_remarks
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import check_not_ended, is_admin, is_own, may_edit
@@ -96,7 +96,7 @@ class Erasure:
     state: ItemState
     act: Act
     dropped: tuple[Record, ...] = ()
-    version: Callable[[Store], Draft] | None = None
+    version: Callable[[Store], UnsignedVersion] | None = None
     about: Cid | None = None
     trashes: bool = False
     ended: str | None = None
@@ -194,7 +194,7 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
     # Unlike a next version, the placeholder keeps no field of the erased ones but the hash of their file.
-    draft = Draft(captured, state.audience or PUBLIC, state.item, replaces).stating(
+    draft = UnsignedVersion(captured, state.audience or PUBLIC, state.item, replaces).stating(
         source=source_hash_of(db, state)
     )
     notes: tuple[str, ...] = ()
@@ -250,13 +250,13 @@ def _has_own_text(db: sqlite3.Connection, state: ItemState) -> bool:
 
 def rewritten(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
-) -> Callable[[Store], Draft]:
+) -> Callable[[Store], UnsignedVersion]:
     """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
     lead = None if state.lead is None else get(db, state.lead)
     if lead is None:
         raise DomainError(ErrorCode.CONFLICT, "it has no current version")
 
-    def draft(store: Store) -> Draft:
+    def draft(store: Store) -> UnsignedVersion:
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
         captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
         captured, has_new_text = replace(captured, kind=plan.kind), plan.request.text is not None

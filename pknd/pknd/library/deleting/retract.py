@@ -38,9 +38,9 @@ from pknd.library.deleting.narrowing import Narrowing
 from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.gate import Along, RecordDraft, retraction_draft
+from pknd.library.publishing.gate import Along, UnsignedRecord, retraction_draft
 from pknd.library.publishing.premises import Premise, same_heads
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
@@ -159,7 +159,7 @@ class Retracting:
     async def _keep_history(self, item: Cid) -> None:
         store, view, now = self._env.store, self._people.view, self._env.now()
 
-        def kept(db: sqlite3.Connection) -> list[Draft]:
+        def kept(db: sqlite3.Connection) -> list[UnsignedVersion]:
             later = later_items(db, item)
             if (new := current_version(db, later[0]) if later else None) is None:
                 return []
@@ -205,7 +205,7 @@ class Retracting:
 
     async def withdrawal(
         self, attachments: Sequence[Attachment]
-    ) -> tuple[list[Made | RecordDraft], dict[Cid, Cid], list[tuple[str, str]]]:
+    ) -> tuple[list[Made | UnsignedRecord], dict[Cid, Cid], list[tuple[str, str]]]:
         """Make the records that delete attachments, or replace them by copies for fewer readers.
 
         Also return the ids of the copies, and the title of each attachment that has to stay, with the reason.
@@ -248,7 +248,7 @@ class Retracting:
 
     def draft(
         self, db: sqlite3.Connection, item: Cid, audience: str | None, *, moved: bool = False, to: str = ""
-    ) -> RecordDraft:
+    ) -> UnsignedRecord:
         """Draft a retraction. `to` is the audience of a `moved` item's copy, if that is not stored yet."""
         extra = seen_fields(db, item, self._env.keys.author)
         if moved and name_in(audience or "") is not None:

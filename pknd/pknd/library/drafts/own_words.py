@@ -17,7 +17,7 @@ from pknd.library.deleting.typed import typed_text
 from pknd.library.live.page import Page, remaining_text
 from pknd.library.live.point import note_of
 from pknd.library.live.stored import load_drafts
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import erasure_needed
@@ -109,7 +109,7 @@ def keep_rest(
 
 def _plan(
     db: sqlite3.Connection, env: Environment, item: Cid, passages: Sequence[str]
-) -> tuple[Draft | None, Cid | None, Record | None]:
+) -> tuple[UnsignedVersion | None, Cid | None, Record | None]:
     order, title, is_meant = _ending(db, env, item)
     if is_meant or not passages:
         return None, None, order

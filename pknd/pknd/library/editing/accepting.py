@@ -24,7 +24,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import exact_ref, find_record
 from pknd.library.versions.editors import accepting_device, governs
@@ -218,7 +218,7 @@ class Accepting:
             return  # The text is published, and the user has left the suggestion's circle.
         body = Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark)
         await self._publisher.commit(
-            [RecordDraft("comment", state.audience, state.item, body=body, premises=())]
+            [UnsignedRecord("comment", state.audience, state.item, body=body, premises=())]
         )
 
 

@@ -27,7 +27,7 @@ from pknd.library.editing.edit import edited
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.references import version_before
 from pknd.library.sources.files import digest_of
@@ -73,7 +73,7 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
         raise _missing(item) from error
 
 
-def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
+def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) -> UnsignedVersion:
     """Draft a copy of an item for a new audience. The content gets a new encryption key. Blocking.
 
     Raises DomainError if the content is not on this machine, or too large to copy.
@@ -84,7 +84,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
         raise _missing(body_of(held)) from error
     return store.read_now(
-        lambda db: Draft(
+        lambda db: UnsignedVersion(
             captured,
             audience,
             expires=held.record.expires,
@@ -104,7 +104,7 @@ def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
     return captured
 
 
-def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
+def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> UnsignedVersion:
     """Draft the "This has moved" notice that points from an old item to its new copy."""
     # The notice must name neither the copy's readers nor its folder.
     record = heads[0].record
@@ -117,7 +117,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
     return replace(draft, is_notice=True, premises=(same_heads(state),)).stating(links=(), derived_from=None)
 
 
-def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
+def restored_draft(store: Store, notice: Held, people: PeopleView) -> UnsignedVersion:
     """Draft a version that gives a moved item its content back. Blocking.
 
     `notice` is the item's current version, which only says "This has moved".

@@ -13,7 +13,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.sources.publish import title_from
 from pknd.social.trust.audiences import audience_of, check_widening, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -56,7 +56,7 @@ def cutting_draft(
     *,
     people: PeopleView,
     default: str,
-) -> tuple[Draft, tuple[str, ...]]:
+) -> tuple[UnsignedVersion, tuple[str, ...]]:
     """Draft a new item from a passage of another item. Also return warnings about who can read it."""
     # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
@@ -69,7 +69,7 @@ def cutting_draft(
         captured = replace(captured, title=captured.title or title_from(captured.text or ""))
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
-    draft = Draft(captured, audience, written_at=path)
+    draft = UnsignedVersion(captured, audience, written_at=path)
     return draft.stating(links=(origin,), derived_from=held.record.id), notes
 
 

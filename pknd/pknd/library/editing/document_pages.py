@@ -35,7 +35,7 @@ from pknd.library.editing.attaching import Attaching
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.targets import hrefs_of, names_of
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.publishing.uploads import name_on_disk
@@ -168,7 +168,7 @@ class DocumentPages:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         title = page.captured.title if item.title == item.name else item.title
         captured = replace(page.captured, kind=ItemKind.PAGE, title=title, tags=item.tags)
-        draft = Draft(captured, record.audience or PUBLIC, premises=(same_heads(state),)).stating(
+        draft = UnsignedVersion(captured, record.audience or PUBLIC, premises=(same_heads(state),)).stating(
             path=state.path
         )
         known = {href: parse_cid(one) for href, one in linked.items()}
@@ -184,7 +184,7 @@ class DocumentPages:
         )
 
     async def _publish(
-        self, draft: Draft, page: Page, original: Path, known: Mapping[str, Cid]
+        self, draft: UnsignedVersion, page: Page, original: Path, known: Mapping[str, Cid]
     ) -> tuple[Record, tuple[str, ...]]:
         """Publish a page with its pictures and original file attached. Return its record and any warnings.
 
@@ -214,7 +214,7 @@ class DocumentPages:
         return made.record, (*notes, *(said for one in uploads.values() for said in one.warnings))
 
 
-def _pictures_before(db: sqlite3.Connection, draft: Draft, page: Page) -> dict[str, Cid]:
+def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: Page) -> dict[str, Cid]:
     """Map file name to item id for each picture of `page` that an earlier version has already uploaded.
 
     The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.

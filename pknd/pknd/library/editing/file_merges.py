@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
 from pknd.library.editing.merge import merged_draft, plan_merge
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of
 from pknd.storage.environment import Environment
@@ -28,7 +28,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     """Merge a newly imported version of a file with the edits made in pkn. Return a message for the user."""
     files, me = env.store.files, env.keys.author
 
-    def plan(db: sqlite3.Connection) -> Draft | Notice | None:
+    def plan(db: sqlite3.Connection) -> UnsignedVersion | Notice | None:
         held = get(db, version)
         if held is None or len((state := state_of(db, held.record.item_id)).readable) < 2:
             return None
@@ -45,7 +45,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
         return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
 
     try:
-        if not isinstance(planned := await env.store.read(plan), Draft):
+        if not isinstance(planned := await env.store.read(plan), UnsignedVersion):
             return planned
         await publisher.publish([replace(planned, is_by_others=True)])
     except DomainError as error:

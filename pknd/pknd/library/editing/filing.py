@@ -18,7 +18,7 @@ from pkn_protocol.records.places import KIND, Placement, placement_fields
 from pkn_protocol.values import dataclass
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.ranks import Key
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
@@ -82,7 +82,7 @@ async def place_items(
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
     """Set each item's folder and rank (sort key). Yield progress, and each item that could not be moved."""
 
-    def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> list[RecordDraft]:
+    def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
         states = (state_of(db, cid) for cid in items)
         return [
             place_draft(db, one, places[one.item]) for one in states if not obstacle(one, publisher.people)
@@ -109,7 +109,9 @@ async def set_folders(
 ) -> list[str]:
     """Save changed folder titles and ranks (sort keys). Return a warning for each folder that failed."""
 
-    def plan(db: sqlite3.Connection, keys: Sequence[tuple[str, str]]) -> dict[tuple[str, str], RecordDraft]:
+    def plan(
+        db: sqlite3.Connection, keys: Sequence[tuple[str, str]]
+    ) -> dict[tuple[str, str], UnsignedRecord]:
         drafts = {}
         for tree, path in keys:
             now, new = setting_of(db, tree, path), folders[tree, path]
@@ -117,7 +119,7 @@ async def set_folders(
             rank = None if new.rank == now.rank else new.rank
             if times := [time for one, time in ((title, now.titled), (rank, now.ranked)) if one is not None]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
-                drafts[tree, path] = RecordDraft(KIND, tree, extra=fields, after=max(times), premises=())
+                drafts[tree, path] = UnsignedRecord(KIND, tree, extra=fields, after=max(times), premises=())
         return drafts
 
     notes = []

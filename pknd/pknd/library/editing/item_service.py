@@ -10,7 +10,7 @@ from pkn_protocol.control.items import Comment, EditRequest, Published
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.attaching import Attaching
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 
 
 class ItemService(Protocol):
@@ -28,4 +28,4 @@ class ItemService(Protocol):
         *,
         unchanged: bool = False,
     ) -> Published: ...
-    def note_on_place(self, draft: Draft) -> tuple[str, ...]: ...
+    def note_on_place(self, draft: UnsignedVersion) -> tuple[str, ...]: ...

@@ -22,7 +22,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.markdown import heading_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next, origin_of
 from pknd.library.references import exact_ref, find_item, find_record
 from pknd.library.versions.editors import check_may_edit, check_not_late
@@ -137,7 +137,7 @@ def discarded_by(
 
 def merged_draft(
     db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
-) -> tuple[Draft, tuple[str, ...]]:
+) -> tuple[UnsignedVersion, tuple[str, ...]]:
     """Draft a new version with the merged `text`. Also return a warning if the versions' titles conflict.
 
     `title` overrides the merged title. `texts` looks up a version's text by its id.

@@ -7,19 +7,19 @@ import sqlite3
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import goes_on
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 
 
-def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> RecordDraft:
+def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> UnsignedRecord:
     """Draft a `place` record, which moves an item to a folder, or into or out of the trash.
 
     The newest such change wins, so the record is dated after the previous one. It expires with the item.
     """
     head = current_version(db, state.item)
-    return RecordDraft(
+    return UnsignedRecord(
         KIND,
         state.audience,
         state.item,
@@ -30,7 +30,7 @@ def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) 
     )
 
 
-def trash_draft(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> RecordDraft:
+def trash_draft(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
     """Draft the trashing of new heads. An item stays with the folder that it was trashed with."""
     before = get(db, Cid(state.trash.id)) if state.is_trashed else None
     was = read_placement(before.record) if before else Placement()

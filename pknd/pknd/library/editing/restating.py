@@ -13,7 +13,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.item_text import read_wording
 from pknd.library.versions.successors import kind_after, replaced_with
@@ -22,7 +22,7 @@ from pknd.storage.store.contents.files import BlockFiles
 
 def restated(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
-) -> Draft | None:
+) -> UnsignedVersion | None:
     """Draft a version that saves the merged text of an item's concurrent versions, exactly as readers see it.
 
     `discarded` are further versions to supersede, without keeping their changes.

@@ -30,7 +30,7 @@ from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan
 from pknd.library.editing.restating import restated
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.premises import goes_on
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.references import (
     exact_ref,
@@ -121,7 +121,7 @@ class Editing:
         """Discard an item's conflicting versions `others`, by republishing its current text."""
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> Draft | tuple[Held, EditRequest]:
+        def plan(db: sqlite3.Connection) -> UnsignedVersion | tuple[Held, EditRequest]:
             state = state_of(db, find_item(db, ref).record.item_id)
             check_may_edit(state, view)
             named = [find_item(db, one).record.id for one in others]
@@ -141,7 +141,7 @@ class Editing:
             return kept, EditRequest(restore=True, shown=shown)
 
         planned = await store.read(plan)
-        if not isinstance(planned, Draft):
+        if not isinstance(planned, UnsignedVersion):
             return await self._items.edit(exact_ref(planned[0].record), planned[1])
         [made] = await self._publisher.publish([planned])
         return await self._items.told(made.record, ())

@@ -30,7 +30,7 @@ from pknd.library.links.mentions import (
     readers_of,
     without_petnames,
 )
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.remarks.seen_readers import check_readers
@@ -96,7 +96,7 @@ async def suggest(
     people = await store.read(lambda db: readers_of(db, view, item))
     body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
     body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
-    draft = RecordDraft("comment", audience, item, body=body, premises=[goes_on(state, base.ids[0])])
+    draft = UnsignedRecord("comment", audience, item, body=body, premises=[goes_on(state, base.ids[0])])
     [(record, _)] = await publisher.commit([draft])
     name, readers = _deciders(state, view), held.record.audience or PUBLIC
     waits = (

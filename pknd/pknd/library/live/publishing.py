@@ -24,7 +24,7 @@ from pknd.library.editing.plan import SharedEdit
 from pknd.library.editing.restating import restated
 from pknd.library.live.page import Page
 from pknd.library.live.stored import StoredDraft
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.versions.item_text import held_versions, read_wording, text_of, wording_for
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import Standing
@@ -79,7 +79,7 @@ def plan_version(
 
 def plan_join(
     db: sqlite3.Connection, files: BlockFiles, page: Page, own: Cid, me: AuthorId, *, is_new: bool
-) -> Draft | None:
+) -> UnsignedVersion | None:
     """Prepare a merge of the user's version `own` with a concurrent version from the same shared draft.
 
     An ordinary merge would duplicate the words that both contain. Return None if there is nothing to merge.

@@ -45,7 +45,7 @@ Along = Callable[[sqlite3.Connection], object]
 
 
 @value_class
-class RecordDraft:
+class UnsignedRecord:
     """Unsigned record without a payload, such as a comment. Its timestamp will be later than `after`."""
 
     kind: str
@@ -71,8 +71,8 @@ def retraction_draft(
     *premises: Premise,
     extra: dict[str, Value] | None = None,
     along: Along | None = None,
-) -> RecordDraft:
-    return RecordDraft(
+) -> UnsignedRecord:
+    return UnsignedRecord(
         "retraction",
         audience,
         item,
@@ -86,7 +86,7 @@ def retraction_draft(
 
 
 def sign_draft(
-    env: Environment, draft: RecordDraft, *, time: int | None = None, dated: int | None = None
+    env: Environment, draft: UnsignedRecord, *, time: int | None = None, dated: int | None = None
 ) -> Record:
     """Sign a record. Raises DomainError if it would be invalid."""
     try:
@@ -159,7 +159,7 @@ class Gate:
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
         for fields in hidden_fields(text.id, passages) if passages else ():
-            draft = RecordDraft(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, premises=())
+            draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, premises=())
             expect_added(self.store(sign_draft(self._env, draft)), text)
             self.travelling.insert(0, self.travelling.pop())  # The other devices need it before the text.
 

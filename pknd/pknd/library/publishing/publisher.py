@@ -36,7 +36,7 @@ from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
-from pknd.library.publishing.gate import Along, Gate, RecordDraft, expect_added, sign_draft
+from pknd.library.publishing.gate import Along, Gate, UnsignedRecord, expect_added, sign_draft
 from pknd.library.publishing.next_version import version_time, with_lasting
 from pknd.library.publishing.premises import Overtaken, Premise, replanning
 from pknd.library.publishing.uploads import is_uploaded
@@ -67,13 +67,15 @@ _P = ParamSpec("_P")
 _NO_FIELDS = Item("")
 
 
-def _setter(_: Callable[Concatenate[str, _P], Item]) -> Callable[Concatenate[Draft, _P], Draft]:
+def _setter(
+    _: Callable[Concatenate[str, _P], Item],
+) -> Callable[Concatenate[UnsignedVersion, _P], UnsignedVersion]:
     """Make a method that sets fields. The type checker takes its keywords from `Item`."""
     return lambda draft, /, *_, **fields: replace(draft, fields=replace(draft.fields, **fields))
 
 
 @value_class
-class Draft:
+class UnsignedVersion:
     """New item, or new version of an item, that is not signed yet."""
 
     captured: Captured
@@ -139,7 +141,7 @@ class Made:
 
     record: Record
     plan: PlannedPayload | None
-    draft: Draft
+    draft: UnsignedVersion
     sketch: Sketch | None
     hidden: Sequence[Insertion] = ()
     on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
@@ -165,7 +167,7 @@ class Publisher:
         self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
 
-    async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
+    async def publish(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
         """Sign, store and announce drafts. Return when all are on disk.
 
         Raises:
@@ -196,10 +198,10 @@ class Publisher:
         """Add the metadata and text extracted from an audio, video or document file. Blocking."""
         return described(captured, self.media)
 
-    async def sign(self, drafts: Sequence[Draft]) -> list[Made]:
+    async def sign(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
         return await asyncio.to_thread(self.make_all, drafts) if drafts else []
 
-    def make_all(self, drafts: Sequence[Draft]) -> list[Made]:
+    def make_all(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
         """Turn drafts into signed records, without storing them. Blocking.
 
         Raises CaptureError or DomainError if a draft cannot be published.
@@ -210,7 +212,7 @@ class Publisher:
         self.check_room(made)
         return made
 
-    def make_file(self, draft: Draft) -> Made:
+    def make_file(self, draft: UnsignedVersion) -> Made:
         """Sign a draft, and move its large blocks to disk, since a commit may have many files. Blocking."""
         [made] = self.make_all([draft])
         if made.plan is None:
@@ -222,7 +224,7 @@ class Publisher:
         draft = replace(made.draft, captured=replace(made.draft.captured, data=b""))
         return replace(made, plan=plan, draft=draft, on_disk=[(cid, len(large[cid])) for cid in large])
 
-    def make(self, draft: Draft, analysed: Analysed) -> Made:
+    def make(self, draft: UnsignedVersion, analysed: Analysed) -> Made:
         """Turn a draft into a signed record. A non-public payload gets a key of its own. Blocking.
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
@@ -252,13 +254,13 @@ class Publisher:
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
         kind, extra = captured.kind.value, draft.extra or None
-        whole = RecordDraft(
+        whole = UnsignedRecord(
             kind, draft.audience, draft.item, draft.replaces, extra, draft.expires, body=body, premises=()
         )
         record = sign_draft(self._env, whole, time=time, dated=captured.dated)
         return Made(record, plan, draft, analysed.sketch, hidden)
 
-    def _would_reveal(self, draft: Draft) -> bool:
+    def _would_reveal(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
         items = draft.fields.was if draft.item is None else (draft.item,)
         if not items or not (passages := former_comments(draft.captured)):
@@ -267,7 +269,7 @@ class Publisher:
 
     async def commit(
         self,
-        records: Sequence[Made | RecordDraft],
+        records: Sequence[Made | UnsignedRecord],
         *premises: Premise,
         along: Along | None = None,
         refused: Callable[[Made, DomainError], None] | None = None,
@@ -298,7 +300,7 @@ class Publisher:
                     if refused is None:
                         raise
                     refused(one, error)
-            others = [(one, sign_draft(env, one)) for one in records if isinstance(one, RecordDraft)]
+            others = [(one, sign_draft(env, one)) for one in records if isinstance(one, UnsignedRecord)]
             for draft, record in others:
                 gate.admit(record, draft.premises, needs_admin=draft.needs_admin)
             if admitted:
@@ -318,7 +320,7 @@ class Publisher:
             self._announce(gate.travelling)
         return stored
 
-    async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[RecordDraft]]) -> None:
+    async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[UnsignedRecord]]) -> None:
         """Commit the records that `plan` drafts, and plan again if they are overtaken."""
 
         async def act() -> None:
@@ -331,7 +333,9 @@ class Publisher:
         self, kind: str, body: Body, *, replaces: tuple[Cid, ...] = (), along: Along | None = None
     ) -> None:
         """Publish a profile or a vouch."""
-        await self.commit([RecordDraft(kind, PUBLIC, replaces=replaces, body=body, along=along, premises=())])
+        await self.commit(
+            [UnsignedRecord(kind, PUBLIC, replaces=replaces, body=body, along=along, premises=())]
+        )
 
     def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[Made]) -> None:
         files, arrivals = self._env.store.files, []
@@ -370,7 +374,7 @@ class Publisher:
         """Announce records that another service has stored."""
         self._announce(records)
 
-    def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
+    def _completed(self, body: Item, draft: UnsignedVersion) -> tuple[Item, int, str | None]:
         """Fill in the fields of a new version that need a database read, such as its link targets.
 
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
@@ -405,7 +409,7 @@ class Publisher:
             return with_targets(first, draft.targets, None), now, None
         return read(lambda db: linked(db, first))[0] if hrefs else first, now, None
 
-    def _opened(self, body: Item, draft: Draft, kind_before: str) -> Item:
+    def _opened(self, body: Item, draft: UnsignedVersion, kind_before: str) -> Item:
         """When an item becomes a page for trusted people to edit, let this device accept their edits."""
         opens = (draft.captured.kind, draft.audience) == (
             ItemKind.PAGE,
@@ -414,7 +418,7 @@ class Publisher:
         return replace(body, editors=body.editors or self._env.keys.device.hex()) if opens else body
 
     def _targets(
-        self, db: sqlite3.Connection, body: Item, draft: Draft, hrefs: Sequence[str]
+        self, db: sqlite3.Connection, body: Item, draft: UnsignedVersion, hrefs: Sequence[str]
     ) -> tuple[Targets, str | None]:
         item, text = draft.item, None
         path = draft.written_at if draft.source is None else draft.source.path

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.captured import Captured
 from pknd.library.publishing.premises import goes_on
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.own_circles import PUBLIC
 
 
@@ -20,7 +20,7 @@ def draft_next(
     replaces: tuple[Cid, ...],
     *,
     has_new_text: bool = True,
-) -> Draft:
+) -> UnsignedVersion:
     """Draft the version after `base`, with all its fields. A caller that wants otherwise replaces them.
 
     A new text brings its own links. If `captured` has no content, that of `base` stays. The publisher adds
@@ -29,7 +29,7 @@ def draft_next(
     """
     body = body_of(base)
     keeps_content = captured.data is None and captured.path is None and body.payload is not None
-    return Draft(
+    return UnsignedVersion(
         captured,
         base.audience or PUBLIC,
         base.item_id,

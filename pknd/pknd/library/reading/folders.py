@@ -26,8 +26,8 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.library.editing.filing import AHEAD, obstacle, set_folders
 from pknd.library.editing.moves import no_folder
 from pknd.library.editing.placing import place_draft
-from pknd.library.publishing.gate import RecordDraft
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.reading.trash import batch_folder, in_trash, trasher
@@ -103,7 +103,7 @@ class Folders:
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
         kind = ItemKind.PAGE if circle else ItemKind.NOTE
         front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME)
-        await self._publisher.publish([Draft(front, tree).stating(path=path)])
+        await self._publisher.publish([UnsignedVersion(front, tree).stating(path=path)])
         # An earlier folder at this path may have left its title.
         await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
         return path
@@ -149,7 +149,7 @@ class Folders:
         )
 
     async def _write(self, places: Mapping[Cid, Placement]) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        def drafts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[RecordDraft]:
+        def drafts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
             states = (state_of(db, item) for item in items)
             return [place_draft(db, one, places[one.item]) for one in states if one.heads]
 

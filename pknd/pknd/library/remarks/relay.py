@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
-from pknd.library.publishing.gate import Gate, RecordDraft, retraction_draft, sign_draft
+from pknd.library.publishing.gate import Gate, UnsignedRecord, retraction_draft, sign_draft
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -79,7 +79,7 @@ class RemarkRelay:
     def _pass_on(self, db: sqlite3.Connection, gate: Gate, due: Due) -> None:
         extra = carried(due.record, vouching_for(db, due.record))
         # It is planned inside its transaction.
-        draft = RecordDraft(KIND, due.audience, due.item, (), extra, due.record.expires, premises=())
+        draft = UnsignedRecord(KIND, due.audience, due.item, (), extra, due.record.expires, premises=())
         record = sign_draft(self._env, draft)
         if opened(record.block) is None:
             # Readers would keep it without effect, and the next look would write it again.

@@ -39,7 +39,7 @@ from pknd.library.links.targets import named_item
 from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
-from pknd.library.publishing.gate import RecordDraft, retraction_draft
+from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
@@ -376,7 +376,9 @@ class Remarks:
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
         premises = [goes_on(state, held.record.id)]
-        draft = RecordDraft(kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises)
+        draft = UnsignedRecord(
+            kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises
+        )
         [(record, _)] = await self._publisher.commit([draft])
         told = self.told(record, held)
         if isinstance(body, Comment):

@@ -46,7 +46,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import restated
 from pknd.library.links.mentions import without_petnames
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.read_marks import ReadMarks
@@ -327,7 +327,7 @@ class SignOffs:
         view, state = self._publisher.people, mark.state
         body = Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark)
         extra = mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {})
-        draft = RecordDraft(
+        draft = UnsignedRecord(
             "comment", state.circle, state.item, (), extra, body=body, premises=[goes_on(state)]
         )
         [(record, _)] = await self._publisher.commit([replace(draft, needs_admin=mark.mark == APPROVED)])

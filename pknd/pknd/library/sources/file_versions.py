@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.sources import source_hash
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.item_text import held_versions
@@ -65,7 +65,7 @@ def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
     return next((source_hash(state.path or TOP, name) for name in names if name), None)
 
 
-def with_source_hash(draft: Draft) -> Draft:
+def with_source_hash(draft: UnsignedVersion) -> UnsignedVersion:
     """Add the hash of its file's path to a draft for a circle, so that other machines can match the file.
 
     The draft's folder is part of that path, so set the folder first.

@@ -20,7 +20,7 @@ from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
 from pknd.library.publishing.premises import Premise, goes_on, same_heads, same_source
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.carry_over import carried
 from pknd.library.sources.converted_files import is_converted
@@ -233,10 +233,10 @@ def next_version(
     people: PeopleView,
     *,
     default_lang: str,
-) -> tuple[Draft, str | None]:
+) -> tuple[UnsignedVersion, str | None]:
     """Draft the next version of a file's item. Also return any warning for the user."""
     # The draft's links are resolved later.
-    draft = Draft(
+    draft = UnsignedVersion(
         captured, plan.audience, source=plan.file, moved_from=plan.moved_from, premises=plan.premises
     )
     if (source := plan.source) is None or (current := current_version(db, source.item)) is None:
@@ -338,7 +338,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets, me: AuthorId
 
 def with_links(
     db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets, me: AuthorId
-) -> Draft | None:
+) -> UnsignedVersion | None:
     """Draft a new version of an unchanged file, to add links whose target items now exist."""
     held = None if plan.source is None else get(db, plan.source.record)
     if held is None or not lacks_links(db, plan, links, me):

@@ -29,7 +29,7 @@ from pknd.library.contents.secret_check import check_secret
 from pknd.library.links.targets import names_of
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.publishing.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
@@ -67,7 +67,7 @@ class Given:
 class ToWrite:
     """Unsigned item or version that a publish request results in, with warnings for the user."""
 
-    draft: Draft
+    draft: UnsignedVersion
     notes: tuple[str, ...] = ()
 
 
@@ -189,7 +189,7 @@ def plan(
         audience = audience_of(request.audience, captured.audience, default)
         if request.path is not None:
             check(SavedFiles(db).limit(db, captured, None) or PUBLIC, audience)
-        return ToWrite(Draft(captured, audience, traces=request.keep_metadata))
+        return ToWrite(UnsignedVersion(captured, audience, traces=request.keep_metadata))
     source, returned = source_of(db, file), ReturnedItems(db, me)
     source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
     readers = Readers(default, request.audience, captured.audience, widen=True)
@@ -236,7 +236,7 @@ def _new_bookmark(given: Given, request: PublishRequest, default: str, default_l
         audience = PRIVATE
         notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
     said = with_fields(_named_by(web_page, captured, default_lang), request)
-    return ToWrite(Draft(said, audience, web_page_text=web_page.text), tuple(notes))
+    return ToWrite(UnsignedVersion(said, audience, web_page_text=web_page.text), tuple(notes))
 
 
 def _bookmark_again(

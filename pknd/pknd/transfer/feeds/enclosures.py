@@ -22,7 +22,7 @@ from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.urls import web_address
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_item
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -106,7 +106,9 @@ class Enclosures:
             name=name,
             is_copied=True,
         )
-        draft = Draft(captured, PRIVATE, expires=wanted.entry.expires).stating(links=(wanted.entry.item_id,))
+        draft = UnsignedVersion(captured, PRIVATE, expires=wanted.entry.expires).stating(
+            links=(wanted.entry.item_id,)
+        )
         [made] = await self._publisher.publish([draft])
         return made.record
 

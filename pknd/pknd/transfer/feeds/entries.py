@@ -17,7 +17,7 @@ from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
-from pknd.library.publishing.publisher import Draft, Made
+from pknd.library.publishing.publisher import Made, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.own_circles import PRIVATE
@@ -50,7 +50,7 @@ _TITLE_CHARS = 80
 class PlannedEntry:
     """An item to write for an entry, and what to remember of it once it has an id."""
 
-    draft: Draft
+    draft: UnsignedVersion
     entry: StoredEntry
     enclosures: tuple[Enclosure, ...]
 
@@ -90,7 +90,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             digest = last.digest
         stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
         if last is None:
-            draft = Draft(one.captured, PRIVATE, expires=stored.expires)
+            draft = UnsignedVersion(one.captured, PRIVATE, expires=stored.expires)
         elif (
             _is_worth_a_version(last, digest, now=now, keep=keep)
             and _is_untouched(db, last)
@@ -184,7 +184,7 @@ def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Capt
     )
 
 
-def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Draft | None:
+def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> UnsignedVersion | None:
     """Make the next version of an entry, which does not expire; None where its text is not here."""
     held = next((one for one in versions(db, entry.item) if one.head), None)
     if held is None or not isinstance(item := held.record.body, Item) or held.record.expires is None:

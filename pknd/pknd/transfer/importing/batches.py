@@ -26,7 +26,7 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import Analysed
 from pknd.library.publishing.drafts import wording_of
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import Plan, next_version
 from pknd.social.trust.own_circles import PRIVATE
@@ -60,12 +60,12 @@ class _Drafted:
     """Batch whose analysis has begun: by number the files, and their drafts with a notice for the user."""
 
     captured: dict[int, Captured]
-    drafts: dict[int, tuple[Draft, str | None]]
+    drafts: dict[int, tuple[UnsignedVersion, str | None]]
     analysed: Iterator[Analysed]
 
 
 class BatchWriter:
-    """Writer of the planned files of one import. `traces`: as in `Draft`."""
+    """Writer of the planned files of one import. `traces`: as in `UnsignedVersion`."""
 
     def __init__(
         self,

@@ -18,7 +18,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.copies import body_of, loses_readers, notice_draft
 from pknd.library.publishing.premises import replanning
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan
 from pknd.library.versions.editors import is_own
@@ -69,7 +69,7 @@ async def leave_notices(
         yield Progress(at, len(replaced), "earlier pages")
 
 
-def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[Draft]:
+def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[UnsignedVersion]:
     return [
         notice_draft(db, [old], new.item)
         for plan, old in replaced

@@ -21,7 +21,7 @@ from pknd.library.links.tables import (
 )
 from pknd.library.links.titles import Origin, Titles, names_file
 from pknd.library.links.warnings import link_warnings
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.sources.planning import Plan, lacks_links, plan_file, with_links
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -118,7 +118,9 @@ def parts(survey: Survey, late: Sequence[int]) -> Iterator[Sequence[int]]:
         yield part
 
 
-async def _write(publisher: Publisher, found: Sequence[tuple[int, Draft]]) -> list[tuple[int, DomainError]]:
+async def _write(
+    publisher: Publisher, found: Sequence[tuple[int, UnsignedVersion]]
+) -> list[tuple[int, DomainError]]:
     """All at once, or if that is not to be, one by one: those that cannot be."""
     if not found:
         return []
@@ -137,7 +139,7 @@ async def _write(publisher: Publisher, found: Sequence[tuple[int, Draft]]) -> li
 
 def _drafts(
     env: Environment, people: PeopleView, survey: Survey, part: Sequence[int]
-) -> list[tuple[int, Draft]]:
+) -> list[tuple[int, UnsignedVersion]]:
     def due(db: sqlite3.Connection) -> list[tuple[int, Plan]]:
         found = ((one, _plan(db, env.store.files, survey.files[one], people)) for one in part)
         return [
@@ -149,7 +151,7 @@ def _drafts(
     # Files are read while no snapshot of the database is held.
     captured = [(one, plan, _captured(survey, one)) for one, plan in env.store.read_now(due)]
 
-    def work(db: sqlite3.Connection) -> list[tuple[int, Draft]]:
+    def work(db: sqlite3.Connection) -> list[tuple[int, UnsignedVersion]]:
         return [
             (one, draft)
             for one, plan, file in captured

@@ -25,7 +25,7 @@ from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamI
 from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import Filing
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.shelf import PINS, TEMPLATES
@@ -103,7 +103,7 @@ async def _write_comments(
     # The page may be the exported one itself, or a colleague may have imported the same export.
     written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
     texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
-    draft = partial(RecordDraft, "comment", state.audience, state.item, premises=[goes_on(state)])
+    draft = partial(UnsignedRecord, "comment", state.audience, state.item, premises=[goes_on(state)])
     problems, resolved = [], []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))

@@ -21,7 +21,7 @@ from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import did_key, parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
@@ -144,7 +144,7 @@ async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
     gone, unseen = await write(ann, "# Gone", "trusted"), await write(ben, "# Unseen", "private")
     await ann.library.items.retract(gone.id)
     index = await write(ann, f"# Index\n\n[a](pkn:{gone.id}) ![b](pkn:{unseen.id})", "private")
-    claim = Draft(capture_markdown("# Claim", fallback_title=""), "trusted").stating(
+    claim = UnsignedVersion(capture_markdown("# Claim", fallback_title=""), "trusted").stating(
         was=(parse_cid(gone.id), parse_cid(unseen.id))
     )
     await ben.library.publisher.publish([claim])

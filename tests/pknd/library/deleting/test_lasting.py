@@ -21,7 +21,7 @@ from pkn_protocol.pages.rules import first_state
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.storage.store.records.lookup import get
 from tests.support.authoring import hits, refused, seen, text_of
@@ -349,7 +349,7 @@ async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp
                 audience = found.record.audience
                 chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
                 [made] = await person.daemon.library.publisher.publish(
-                    [Draft(chart, audience, is_attached=True)]
+                    [UnsignedVersion(chart, audience, is_attached=True)]
                 )
                 files[person.name] = cid_text(made.record.id)
                 await change(person, item, "Check", f"Check ![chart](pkn:{files[person.name]})")

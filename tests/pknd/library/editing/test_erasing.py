@@ -13,7 +13,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.places import Placement, placement_fields
-from pknd.library.publishing.gate import RecordDraft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.storage.store.sources.source_files import all_sources
 from tests.support.authoring import finds, lose_text, refused, seen, text_of
 from tests.support.disk import files_with
@@ -190,7 +190,7 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         publisher = ben.daemon.library.publisher
         titled = placement_fields(Placement(folder="/it", title="Say qqsesame"))
         circle = next(iter(publisher.people.circles))
-        await publisher.commit([RecordDraft("place", circle, extra=titled, premises=())])
+        await publisher.commit([UnsignedRecord("place", circle, extra=titled, premises=())])
         await settle()
 
         done = await run(ann, words="qqsesame", circle=CIRCLE)

@@ -16,7 +16,7 @@ from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.audiences import find_audience
 from tests.support.audience_changes import change_audience, write
 from tests.support.authoring import TEXT, friends, has_states, reads, refused, seen
@@ -101,7 +101,9 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
         merged = await seen(ann, item)
         captured = replace(capture_markdown(merged.text or "", fallback_title=""), kind=ItemKind.PAGE)
         team, bases = find_audience(ann.social.people.view, "team"), (*merged.shown, item)
-        join = Draft(captured, team, parse_cid(item), tuple(map(parse_cid, bases))).stating(joined=True)
+        join = UnsignedVersion(captured, team, parse_cid(item), tuple(map(parse_cid, bases))).stating(
+            joined=True
+        )
         await ann.library.publisher.publish([join])
         assert (len(merged.shown), len((await seen(ann, item)).verdicts)) == (2, 1)
         await ann.library.items.edit(item, EditRequest(text="Other."))

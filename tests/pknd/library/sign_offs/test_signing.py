@@ -35,7 +35,7 @@ from pkn_protocol.sign_offs.marks import WORDS
 from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.circles.roles import Roles
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen
@@ -115,7 +115,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
         for words, counts in (("Two", True), ("Forged", False)):
             captured = capture_markdown(f"# Rules\n\n{words}.\n", fallback_title="")
             heads = tuple(map(parse_cid, (await seen(ben.daemon, item)).heads))
-            draft = Draft(replace(captured, kind=ItemKind.PAGE), audience, version, heads).stating(
+            draft = UnsignedVersion(replace(captured, kind=ItemKind.PAGE), audience, version, heads).stating(
                 joined=True
             )
             await ben.daemon.library.publisher.publish([draft])

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.library.links.file_names import Names
 from pknd.library.publishing.analysis import Analysed
-from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.sources.planning import Readers
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import SourceFile
@@ -47,7 +47,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         (folder / f"{pair}.md").write_text(f"# {pair}\n\nsee [it](later.md)", encoding="utf-8")
     make = Publisher.make
 
-    def refusing(self: Publisher, draft: Draft, analysed: Analysed) -> Made:
+    def refusing(self: Publisher, draft: UnsignedVersion, analysed: Analysed) -> Made:
         if draft.item is not None and draft.captured.title.startswith("bad"):
             raise DomainError("not-captured", "this cannot be published")
         return make(self, draft, analysed)
