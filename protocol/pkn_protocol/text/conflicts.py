@@ -13,6 +13,8 @@ BEGIN, MIDDLE, END = "<" * 7, "=" * 7, ">" * 7
 MOST_WORDINGS = 16
 """Wordings in one place, and places within each other. No merge has more versions."""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
+NAMED_MARK = re.compile(rf"^({BEGIN}|{END}) (.*)", re.MULTILINE)
+"""A merge that the user asks for names the authors at its marks. In a stored text, such a line is quoted."""
 _Wordings = list[list[int]]
 
 
@@ -58,6 +60,16 @@ def disputes_in(lines: Sequence[str]) -> list[Dispute]:
     return found
 
 
+def pairs_in(lines: Sequence[str]) -> list[tuple[Dispute, list[str]]]:
+    """Find the places with two wordings and their authors, unless a wording has a line like a mark."""
+    marks = [NAMED_MARK.sub(r"\1", line).rstrip("\r\n") for line in lines]
+    return [
+        (place, [lines[at][len(BEGIN) :].strip() for at in (place.begin, place.end - 1)])
+        for place in disputes_in(marks)
+        if marks[place.begin : place.end].count(MIDDLE) == 1
+    ]
+
+
 def _middles(marks: Sequence[str]) -> set[int]:
     """Find the lines that part wordings. Underlines and the marks of quoted conflicts look the same."""
     found, is_quoted = set[int](), False
@@ -96,13 +108,24 @@ def after_choice(text: str, name: str, kept: int | None) -> str | None:
     place = named_disputes(lines).get(name)
     if place is None or not (kept is None or 0 <= kept < len(place.wordings)):
         return None
+    return after_choices(lines, [(place, kept)])
+
+
+def after_choices(lines: Sequence[str], choices: Sequence[tuple[Dispute, int | None]]) -> str:
+    """Keep one wording of each place, or with None all of them. The places are in order."""
+    left = list(lines)
+    for place, kept in reversed(choices):
+        left[place.begin : place.end] = _chosen(lines, place, kept)
+    return "".join(left)
+
+
+def _chosen(lines: Sequence[str], place: Dispute, kept: int | None) -> list[str]:
     numbers = sorted({at for one in place.wordings for at in one}) if kept is None else place.wordings[kept]
-    chosen = [lines[at] for at in numbers]
     if kept is None and _is_paragraph(lines, place):
         # Otherwise two paragraphs would become one.
         firsts = {one[0] for one in place.wordings if one} - set(numbers[:1])
-        chosen = ["\n" * (at in firsts) + lines[at] for at in numbers]
-    return "".join((*lines[: place.begin], *chosen, *lines[place.end :]))
+        return ["\n" * (at in firsts) + lines[at] for at in numbers]
+    return [lines[at] for at in numbers]
 
 
 def _is_paragraph(lines: Sequence[str], place: Dispute) -> bool:

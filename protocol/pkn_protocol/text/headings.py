@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator
 
+from pkn_protocol.text.conflicts import BEGIN, END, MIDDLE
+
 HEADING_SHARE = 0.55
 """Weight of a word in a heading, which is added to its weight in the text."""
 _KEY_BITS = 0x696969
@@ -13,28 +15,37 @@ _FREQUENCIES = {1: 8, 2: 3, 3: 2}
 """By the number of a heading's stems. A word says most about a section if it is the whole heading."""
 _MOST_CHARS = 300
 _FIELDS = re.compile(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
-# The renderer's rules would cost a newcomer a fifth more. These miss only headings within lists and quotes.
+# The scanner of blocks would cost a newcomer a fifth more. `test_one_reading.py` holds these rules to the
+# renderer's. They miss headings within lists and quotes.
+_ITEM = r"(?:[-*+:]|\d{1,9}[.)]) ++"
 _MARKED_LINE = re.compile(
-    r"\n(?:[ \t]*+(?:(?:[-*+]|\d{1,9}[.)]) ++)?(?P<fence>`{3,}+(?![^\n`]*+`)|~{3,}+)(?P<info>[^\n]*+)"
+    rf"\n(?:(?P<margin> {{0,3}}+(?>{_ITEM})*+)"
+    r"(?P<fence>`{3,}+(?![^\n`]*+`)|~{3,}+)"
     r"| {0,3}+(?:#{1,6}+[ \t](?P<words>[^\n]*+)|(?:={2,}+|-{2,}+)[ \t\r]*+(?![^\n])))"
 )
+_CLOSING = re.compile(r"\n([ \t]*+)(`{3,}+|~{3,}+)[ \t\r]*+(?![^\n])")
+_CLOSING_OR_LINE = re.compile(rf"{_CLOSING.pattern}|\n( *+)\S")
+_OPEN_ITEM = re.compile(rf"\n( ?{_ITEM})[^\n]*+(?>(?:\n[^\W\d]|(?>\n[ \t\r]*+(?=\n))*+\n(?:  |\t))[^\n]*+)*+")
+"""A list item, with its indented and blank lines and those that continue a paragraph."""
 _UNDERLINED = re.compile(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
 
 
 def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
     """Yield the start, the end and the words of each heading outside fenced code."""
-    fields, fence = _FIELDS.match(text), ""
-    for line in _MARKED_LINE.finditer(f"\n{text}", fields.end() if fields else 0):
-        start, end, words = line.start(), line.end() - 1, line["words"]
-        if fence:
-            if (line["fence"] or "").startswith(fence) and not line["info"].strip():
-                fence = ""
-        elif line["fence"]:
-            fence = line["fence"]
+    fields, lines = _FIELDS.match(text), f"\n{text}"
+    at = fields.end() if fields else 0
+    items, item = _OPEN_ITEM.finditer(lines), None
+    while line := _MARKED_LINE.search(lines, at):
+        start, end, words, at = line.start(), line.end() - 1, line["words"], line.end()
+        if line["fence"]:
+            while line["margin"] and (item is None or item.end() <= start) and (later := next(items, None)):
+                item = later
+            margin = len(item[1]) if item and item.start() <= start < item.end() else 0
+            at = _code_end(line, margin)
         elif words is not None:
             if len(words) <= _MOST_CHARS:
                 yield start, end, words.strip()
-        elif start and not (line[0].strip() == "=" * 7 and _is_in_conflict(text, start)):
+        elif start and not (line[0].strip() == MIDDLE and _is_in_conflict(text, start)):
             above = text.rfind("\n", 0, start - 1) + 1
             if (
                 start - above <= _MOST_CHARS
@@ -44,9 +55,22 @@ def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
                 yield above, end, text[above:start].strip()
 
 
+def _code_end(opening: re.Match[str], margin: int) -> int:
+    """Find the end of fenced code: its closing line, or the end of a list item whose text has `margin`."""
+    indent = len(opening["margin"])
+    margin = indent if opening["margin"].strip() else margin if margin <= indent else 0
+    for line in (_CLOSING_OR_LINE if margin else _CLOSING).finditer(opening.string, opening.end()):
+        depth = len(line[1].expandtabs(4) if line[2] else line[3]) - margin
+        if depth < 0:
+            return line.start()
+        if depth < 4 and (line[2] or "").startswith(opening["fence"]):
+            return line.end()
+    return len(opening.string)
+
+
 def _is_in_conflict(text: str, place: int) -> bool:
     near = max(0, place - 10 * _MOST_CHARS)
-    return text.rfind("<" * 7, near, place) > text.rfind(">" * 7, near, place)
+    return text.rfind(BEGIN, near, place) > text.rfind(END, near, place)
 
 
 def heading_keys(stems: Iterable[int]) -> frozenset[int]:

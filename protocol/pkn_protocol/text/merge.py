@@ -10,14 +10,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
-from pkn_protocol.text.conflicts import disputes_in, split_lines
+from pkn_protocol.text.conflicts import BEGIN, END, MIDDLE, disputes_in, split_lines
 from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
 from pkn_protocol.text.matching import TooDifferent, lines_of
 from pkn_protocol.text.neighbours import merge_neighbours
 from pkn_protocol.values import value_class
 
-_BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
-_MARK = re.compile(rf"^(?:{_BEGIN}|{_END})(?: .*)?$", re.MULTILINE)
+_MARK = re.compile(rf"^(?:{BEGIN}|{END})(?: .*)?$", re.MULTILINE)
 _SENTENCE = re.compile(r"(?<=[.!?…])(?= )|(?<=[。！？\n])")
 _DISPUTED = "\0 no version has this line"
 
@@ -48,15 +47,15 @@ def merge_texts(
         # A line must never vanish for this.
         parts = again if doubled <= set(_unmarked(again)) else parts
     lines: list[str] = []
-    begin, end = f"{_BEGIN} {names[0]}".rstrip(), f"{_END} {names[1]}".rstrip()
+    begin, end = f"{BEGIN} {names[0]}".rstrip(), f"{END} {names[1]}".rstrip()
     for part in parts:
-        lines += [begin, *part.one, _MIDDLE, *part.other, end] if isinstance(part, Conflict) else part
+        lines += [begin, *part.one, MIDDLE, *part.other, end] if isinstance(part, Conflict) else part
     return MergedText("\n".join(lines), sum(isinstance(part, Conflict) for part in parts))
 
 
 def count_conflicts(text: str) -> int:
     """Count the places of a text that have two wordings between marks without names."""
-    return len(disputes_in(split_lines(text))) if _BEGIN in text else 0
+    return len(disputes_in(split_lines(text))) if BEGIN in text else 0
 
 
 def merge_cleanly(base: str, one: str, other: str) -> str | None:

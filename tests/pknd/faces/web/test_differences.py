@@ -2,10 +2,12 @@
 
 from difflib import unified_diff
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.faces.web.pages.differences import choices, chosen, places
+from pkn_protocol.text.conflicts import after_choices, pairs_in, split_lines
+from pknd.faces.web.pages.differences import places
 
 LINES = st.lists(st.sampled_from(["", "one", "two words", "- a", "+ b", "@@ x", "-- c"]), max_size=8)
 
@@ -30,15 +32,16 @@ def test_every_added_line_is_shown(before: list[str], after: list[str]) -> None:
         assert line in shown
 
 
-def test_a_place_is_chosen_and_the_rest_stays() -> None:
-    merged = "Top\n<<<<<<< Anna\nhers\n=======\nhis\n>>>>>>> Bruno\nEnd"
-    parts = choices(merged)
-    assert parts is not None
-    assert [part.names for part in parts if part.open] == [("Anna", "Bruno")]
-    assert chosen(parts, ["one"]) == "Top\nhers\nEnd"
-    assert chosen(parts, ["other"]) == "Top\nhis\nEnd"
-    assert chosen(parts, ["both"]) == "Top\nhers\nhis\nEnd"
+@pytest.mark.parametrize(
+    "rest", ["End", "<<<<<<< begins a conflict\nEnd", "<<<<<<<\n=======\nEnd", ">>>>>>> a"]
+)
+def test_a_place_is_chosen_and_the_rest_stays(rest: str) -> None:
+    lines = split_lines(f"{rest}\n<<<<<<< Anna\nhers\n=======\nhis\n>>>>>>> Bruno\n{rest}")
+    [(place, names)] = pairs_in(lines)
+    assert names == ["Anna", "Bruno"]
+    for kept, words in ((0, "hers"), (1, "his"), (None, "hers\nhis")):
+        assert after_choices(lines, [(place, kept)]) == f"{rest}\n{words}\n{rest}"
 
 
 def test_an_underlined_heading_is_not_taken_for_a_mark() -> None:
-    assert choices("<<<<<<< Anna\nTides\n=======\nhers\n=======\nhis\n>>>>>>> Bruno") is None
+    assert not pairs_in(split_lines("<<<<<<< Anna\nTides\n=======\nhers\n=======\nhis\n>>>>>>> Bruno"))

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from cProfile import Profile
-from itertools import count
+from itertools import count, product
 from random import Random
 
 import pytest
 
+from pkn_protocol.text.headings import find_headings
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.at_signs import at_signs
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.html.rendering import markdown_html
 from tests.support.markdown_reading import captured, shown
 from tests.support.sizes import sizes
 
@@ -68,6 +70,16 @@ def check(text: str, chance: Random) -> None:
 def test_capture_finds_what_the_renderer_shows(texts: int) -> None:
     for seed in range(texts):
         check(generated(seed), Random(seed))
+
+
+@pytest.mark.parametrize(("opening", "margin"), [("", ""), ("  ", "  "), ("    ", "    "), *_CONTAINERS])
+def test_the_index_has_the_headings_that_the_renderer_shows_after_code(opening: str, margin: str) -> None:
+    closings = ("", "```", f"{margin}```", f"{margin}    ```", f"{margin}~~~", f"{margin}- ```")
+    for before, closing in product(("", f"a\n\n{margin}", f"a\nb\n{margin}"), closings):
+        text = f"{opening}{before}```\n{margin}# code\n{closing}\n\n# one\n\n```\n# two\n```\n\nthree\n===\n"
+        headings = re.findall(r"<h\d[^>]*>(\w+)", markdown_html(text))
+        for end in LINE_ENDS[:2]:
+            assert [words for *_, words in find_headings(text.replace("\n", end))] == headings, text
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,6 @@ _WORDS = re.compile(r"\s+|[^\s]+")
 _HUNK = re.compile(r"^@@ .* @@")
 _MOST_PAIRS = 4_000_000
 """Pairs of words compared for one view. The work grows with the product of both sides."""
-_BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 
 
 @value_class
@@ -81,58 +80,3 @@ def _words(before: list[str], after: list[str], *, finely: bool) -> Iterator[Pie
             yield Piece(same="".join(before[a:b]))
         else:
             yield Piece(was="".join(before[a:b]), now="".join(after[c:d]))
-
-
-@value_class
-class Choice:
-    """A part of a merged text: either `text`, which both have, or two wordings by `names`."""
-
-    text: str = ""
-    one: str = ""
-    other: str = ""
-    names: tuple[str, str] = ("", "")
-
-    @property
-    def open(self) -> bool:
-        return bool(self.names[0])
-
-
-def choices(merged: str) -> list[Choice] | None:
-    """Part a merged text at the marks of its conflicts; None where a line of the text looks like a mark."""
-    found: list[Choice] = []
-    common: list[str] = []
-    sides: tuple[list[str], list[str]] | None = None
-    name, side = "", 0
-    for line in merged.split("\n"):
-        if sides is None and line.startswith(_BEGIN):
-            if common:
-                found.append(Choice("\n".join(common)))
-            common, sides, side = [], ([], []), 0
-            name = line.removeprefix(_BEGIN).strip()
-        elif sides is not None and line == _MIDDLE:
-            if side == 1:
-                return None
-            side = 1
-        elif sides is not None and line.startswith(_END):
-            names = (name or "one", line.removeprefix(_END).strip() or "the other")
-            found.append(Choice(one="\n".join(sides[0]), other="\n".join(sides[1]), names=names))
-            sides = None
-        elif sides is not None:
-            sides[side].append(line)
-        else:
-            common.append(line)
-    return [*found, Choice("\n".join(common))] if common else found
-
-
-def chosen(parts: list[Choice], picked: list[str]) -> str:
-    """The text after the user has picked `one`, `other` or `both` at each open place, in order."""
-    lines: list[str] = []
-    picks = iter(picked)
-    for part in parts:
-        if not part.open:
-            lines.append(part.text)
-            continue
-        pick = next(picks, "both")
-        sides = {"one": [part.one], "other": [part.other]}.get(pick, [part.one, part.other])
-        lines += [side for side in sides if side]
-    return "\n".join(lines)

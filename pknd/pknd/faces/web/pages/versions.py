@@ -13,6 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import DIRECTLY, PAGE_LENGTH, EditRequest, ItemDetail
 from pkn_protocol.control.pages import Merged, MergeRequest
 from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.text.conflicts import after_choices, pairs_in, split_lines
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
@@ -21,11 +22,10 @@ from pknd.faces.web.editors.editing import context_of, write_choice
 from pknd.faces.web.editors.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to, number
 from pknd.faces.web.news.inbox import is_read, read_entries
-from pknd.faces.web.pages.differences import choices, chosen, places
+from pknd.faces.web.pages.differences import places
 from pknd.faces.web.pages.formatted import formatted_changes
 
 _WAIT_SECONDS = 10.0
-_NUMBER_CHARS = 6
 
 
 def routes() -> list[web.RouteDef]:
@@ -156,11 +156,11 @@ async def _join(request: web.Request) -> web.StreamResponse:
         first = await face.services.editing.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
             return go_to(f"/items/{first.item}")
-        found = choices(first.text or "")
-        picked = [value for name, value in sorted(fields.items(), key=_place) if name.startswith("place-")]
-        if found is None or len(picked) != first.conflicts:
+        lines = split_lines(first.text or "")
+        picked = [(pair, field(fields, f"place-{at}")) for at, (pair, _) in enumerate(pairs_in(lines))]
+        if not len(picked) == sum(name.startswith("place-") for name in fields) == first.conflicts:
             raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
-        text = chosen(found, [str(pick) for pick in picked])
+        text = after_choices(lines, [(pair, {"one": 0, "other": 1}.get(pick)) for pair, pick in picked])
     merged = await face.services.editing.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
     if merged.published is not None:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
@@ -172,12 +172,12 @@ async def _ask(
     request: web.Request, detail: ItemDetail, merged: Merged, *, in_editor: bool = False
 ) -> web.StreamResponse:
     """Let the user settle conflicts: by a choice in each place, or in the editor."""
-    face, found = request.app[FACE], choices(merged.text or "")
-    if found is None or in_editor or sum(one.open for one in found) != merged.conflicts:
+    face, lines = request.app[FACE], split_lines(merged.text or "")
+    if in_editor or len(pairs := pairs_in(lines)) != merged.conflicts:
         values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
         context = await opened(request, values, detail, values["merged"])
         return face.render(request, "join.html", **context, **await context_of(face, detail))
-    return face.render(request, "merge.html", item=detail, merged=merged, places=found)
+    return face.render(request, "merge.html", item=detail, merged=merged, lines=lines, pairs=pairs)
 
 
 async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.StreamResponse:
@@ -193,8 +193,3 @@ async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.St
         return f"/items/{merged.item}", merged.published.warnings
 
     return await submitted(request, save, "join.html", **await context_of(face, item))
-
-
-def _place(named: tuple[str, Any]) -> int:
-    digits = named[0].removeprefix("place-")
-    return int(digits) if digits.isascii() and digits.isdigit() and len(digits) < _NUMBER_CHARS else -1
