@@ -103,7 +103,7 @@ class _Tools:
             hints.append(_WORDS_ONLY)
         if result.arriving:
             hints.append("notes are still arriving; ask again in a moment")
-        return {"notes": notes, "hint": "; ".join(hints)}
+        return {"notes": notes, "hint": "; ".join(hints + result.gaps())}
 
     def read(self, note: str) -> JsonObject:
         """Read a note by its id, address or exact title, with its comments."""
@@ -117,7 +117,7 @@ class _Tools:
             raise
         if not self._may_see(item):
             raise unknown
-        document, missing = item.document_text, item.missing_text
+        document, missing = item.document_text, item.missing_text or item.content_problem
         text = document or item.text or ""
         is_whole = not missing if document else item.text_state is TextState.WHOLE
         return {
@@ -241,6 +241,9 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "title": item.title,
         "by": item.author_name,
         "by_user": item.trust is Trust.SELF,
+        **({"name_is_claimed": True} if item.author_claimed else {}),
+        **({"through": item.through} if item.through else {}),
+        **({"unconfirmed_since": date(item.unconfirmed_since)} if item.unconfirmed_since else {}),
         **({"begun_by": item.begun_by.author_name} if item.begun_by else {}),
         "kind": item.kind,
         "tags": item.tags,

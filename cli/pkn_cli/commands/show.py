@@ -76,6 +76,10 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         here = ShowOptions(fetch=False)
         reply = app.client.json(ITEM.of(item), here)
     detail = read(ItemDetail, reply)
+    if detail.through and not local:
+        # The daemon asks the go-between for edits only if it may fetch.
+        reply = app.client.json(ITEM.of(detail.item), replace(here, fetch=True, timeout_ms=1))
+        detail = read(ItemDetail, reply)
     if not local and _is_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
         reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")

@@ -85,7 +85,7 @@ class LibraryWing:
         people.wire(self.publisher, online=channel.authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.shared = SharedItems(env, people)
-        self.copies = copies = Copies(env, people, channel, sync)
+        self.copies = copies = Copies(env, people, channel, sync, fetcher)
         fetcher.through_friend = copies.ask_for_content
         go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
         self._silences = Silences()

@@ -8,10 +8,16 @@ import pytest
 from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Item
+from pknd.library.search.second_try import final_result
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.liar import Liar
+from tests.support.links import linked
 from tests.support.photos import photo
 from tests.support.released import ReleasedNode
 
@@ -27,7 +33,9 @@ def link(*people):
 
 
 @pytest.fixture
-def chain(tmp_path):
+def chain(tmp_path, monkeypatch):
+    # A busy machine must not pass for a sleeping friend.
+    monkeypatch.setattr("pknd.library.copies.service._RECORD_SECONDS", 10.0)
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
     with running(*people):
         link(*people)
@@ -49,7 +57,7 @@ def publish_with_picture(author, tmp_path):
 
 
 def opened(reader, word="autoclave"):
-    return reader.pkn("show", reader.query(word)[0]["item"])
+    return reader.pkn("show", reader.query(word, "--timeout", "30")[0]["item"])
 
 
 def listed(person, *more):
@@ -69,7 +77,7 @@ def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):
     anna, carla, _, dora = chain
     carla.pkn("watch", "autoclave", "--save", "machines")
     publish_with_picture(dora, tmp_path)
-    assert "~Dora (claimed) · through Carla" in anna.run("query", "autoclave").stdout
+    assert "~Dora (claimed) · through Carla" in anna.run("query", "autoclave", "--timeout", "30").stdout
     assert not anna.files_with(b"Autoclave") and not carla.files_with(b"Autoclave")
     note = opened(anna)
     assert (note["text"], note["author_name"], note["through"]) == (LONG, "Dora", "Carla")
@@ -114,6 +122,46 @@ def test_a_public_page_follows_its_writers(chain):
         writer.pkn("edit", item, "-", text=f"# Autoclave\n\n{word}.\n")
         settle()
         assert word in opened(anna, word)["text"]
+    bea.pkn("edit", item, "-", text="# Autoclave\n\nSteam.\n")
+    settle()
+    assert "Acid" in anna.pkn("show", item, "--local")["text"]
+    anna.stop()
+    anna.start().connect(chain[1])
+    settle()
+    assert "Steam" in anna.pkn("show", item, "--local")["text"]
+    chain[1].trust(dora)
+    settle()
+    dora.pkn("retract", item, "--yes")
+    settle()
+    assert anna.run("show", item).returncode == 1 and listed(anna) == []
+
+
+@slow
+def test_a_stranger_cannot_put_his_version_in_the_place_of_a_copy(chain):
+    anna, _, bea, _ = chain
+    item, liar = publish(bea), Liar("Mallory")
+    opened(anna)
+    forged = sign_record(
+        author=liar.party.author,
+        key=liar.party.device_key,
+        time=anna.inside.now(),
+        kind="note",
+        body=Item("Pills"),
+        item=parse_cid(item),
+        replaces=(parse_cid(item),),
+    )
+    liar.records = [forged]
+
+    async def search():
+        async with linked(liar, daemon := anna.inside.daemon):
+            return await final_result(
+                daemon.library.queries.query(QueryRequest("pills", scope=Scope.EVERYONE))
+            )
+
+    [hit] = Background.current().run(search()).hits
+    anna.run("show", hit.id)
+    note = anna.pkn("show", item, "--local")
+    assert "vinegar" in note["text"] and note["through"] == "Carla"
 
 
 @slow

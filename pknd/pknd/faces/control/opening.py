@@ -15,7 +15,11 @@ def opening_results(copies: Copies) -> Middleware:
         route = named.route.resource.canonical.removeprefix("/v1") if named.route.resource else ""
         if route.startswith("/items/{"):
             is_read = request.method == "GET" and route.count("/") == 2
-            await copies.open(next(iter(named.values())), is_read=is_read)
+            await copies.open(
+                next(iter(named.values())),
+                is_read=is_read,
+                is_local=request.query.get("fetch") in ("0", "false"),
+            )
         elif route.startswith("/people/{"):
             await copies.introduce(next(iter(named.values())))
         return await handler(request)

@@ -24,7 +24,7 @@ from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.contents.blocks import bytes_used, is_complete
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version
@@ -111,20 +111,21 @@ class GoBetween:
         payload = body_of(held.record).payload if held.record.is_item else None
         if payload is None or await self._env.store.read(lambda db: is_complete(db, held.rowid)):
             return "nothing"
-        if payload.size > CARRIED_BYTES or not self._charge(asker, payload.size):
+        here = partial(self._env.store.read, lambda db: bytes_used(db, held.rowid))
+        if payload.size > CARRIED_BYTES or not self._charge(asker, max(0, payload.size - await here())):
             return "limit"
         reply = await self._copies.bring(held.record, onward, asker=asker)
         began, seconds = self._env.monotonic(), CONTENT_SECONDS - 1
+        lacks = "slow" if reply and reply.lacks == "slow" else "away"
         try:
             if await self._fetcher.fetch(held, seconds, dial=False):
                 return "nothing"
         except DomainError:
-            self._charge(asker, -payload.size)
-            return "room"
+            lacks = "room"
         if self._env.monotonic() - began >= seconds:
             return "slow"
-        self._charge(asker, -payload.size)
-        return "slow" if reply and reply.lacks == "slow" else "away"
+        self._charge(asker, min(0, await here() - payload.size))
+        return lacks
 
     def _given(self, db: sqlite3.Connection, asker: AuthorId, item: Cid) -> list[Record]:
         view = self._people.view

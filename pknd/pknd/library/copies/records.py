@@ -34,6 +34,8 @@ class Source(NamedTuple):
     supplier: AuthorId
     device: DeviceId
     confirmed: int
+    is_trusted: bool
+    """The peer that sent the records is within the horizon."""
 
 
 def item_records(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Record]:
@@ -104,6 +106,11 @@ def store_copies(
     store_strangers(db, [one for one in records if not one.is_item], view, now)
     for record in (one for one in records if one.is_item):
         held, copy = versions(db, record.item_id), copy_of(db, record.item_id)
+        is_vouched = copy is not None and copy.supplier in view.near
+        if others := [one.record for one in held if one.record.author != record.author]:
+            is_open = not is_vouched or all(one.kind == "page" for one in others)
+            if not (source.is_trusted and is_open):
+                continue
         if copy and any(_is_older(record, one.record) for one in held if one.record.author == copy.author):
             continue
         store_strangers(db, [record], view, now)
@@ -115,9 +122,14 @@ def store_copies(
             remove_records(db, [one.rowid for one in held if one.record.author not in view.known])
         latest = max(source.confirmed, min(now, copy.confirmed) if copy else 0)
         opened, lapsed = copy.opened if copy else bool(held), latest <= now - CONFIRMED_MS
-        put_copy(
-            db, Copy(record.item_id, record.author, source.supplier, source.device, latest, opened, lapsed)
-        )
+        way = copy if copy and is_vouched and not source.is_trusted else source
+        put_copy(db, Copy(record.item_id, record.author, way.supplier, way.device, latest, opened, lapsed))
+
+
+def is_ended(records: Sequence[Record], item: Cid) -> bool:
+    """Tell whether a reply has an item's retraction in place of a version."""
+    about = [one for one in records if one.item_id == item]
+    return any(one.kind == "retraction" for one in about) and not any(one.is_item for one in about)
 
 
 def _is_older(record: Record, held: Record) -> bool:

@@ -16,26 +16,30 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.library.copies.records import Source, belonging, store_copies, store_strangers
+from pknd.library.copies.records import Source, belonging, is_ended, store_copies, store_strangers
 from pknd.library.references import find_item, id_range
 from pknd.library.search.peer_query import valid_records
 from pknd.library.search.recent_hits import RecentHits, Supply
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
+from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.references import short_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import travelling
 from pknd.storage.store.records.states import current_version
-from pknd.storage.store.records.supplied import Copy, all_copies, copy_of, put_copy
+from pknd.storage.store.records.supplied import Copy, all_copies, copy_of, put_copy, remove_copy
 
 CARRIED_BYTES = 32 * 1024 * 1024
 """The largest content that a go-between fetches for somebody."""
 CONTENT_SECONDS, _RECORD_SECONDS = 20.0, 1.0
 """Patience for each step of the way."""
+_ASLEEP_SECONDS = 45.0
+"""A peer that did not answer delays no reading for this long. By then pings have ended a dead connection."""
 _AT_ONCE = 2
 """Requests of each kind on a connection. Queries share its eight places."""
 _ROUND_SECONDS, _ROUND_COPIES = 3600.0, 50
@@ -53,15 +57,19 @@ _PROBLEMS = {
 class Copies:
     """The asking side. Each step asks one peer, so that no other learns what is read."""
 
-    def __init__(self, env: Environment, people: People, network: Network, sync: Sync) -> None:
+    def __init__(
+        self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
+    ) -> None:
         self.results = RecentHits()
         """The hits that the user's searches have shown."""
         self._env, self._people, self._network, self._sync = env, people, network, sync
         self._places: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
+        self._fetcher = fetcher
+        self._asleep_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
         self._has_copies = True
         """False spares each request a read, for the many users who have none."""
 
-    async def open(self, typed: str, *, is_read: bool) -> None:
+    async def open(self, typed: str, *, is_read: bool, is_local: bool) -> None:
         """Store the search result that a reference names. If it `is_read`, bring its copy up to date."""
         # The route itself tells the user what is wrong with the reference.
         low = high = b""
@@ -87,7 +95,7 @@ class Copies:
         copy, record = await self._env.store.read(find) if self._has_copies else (None, None)
         if copy and not copy.opened:
             await self._env.store.write(partial(put_copy, copy=copy._replace(opened=True)))
-        if copy and record and (is_read or hits):
+        if copy and record and (is_read or hits) and not is_local:
             await self.bring(record, m.Through(record.item_id))
 
     async def introduce(self, typed: str) -> None:
@@ -108,7 +116,9 @@ class Copies:
 
     async def take(self, hit: Supply) -> None:
         await self._store(
-            [*hit.author_records, hit.record], hit.record, Source(hit.supplier, hit.device, hit.time)
+            [*hit.author_records, hit.record],
+            hit.record,
+            Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.near),
         )
 
     async def bring(
@@ -119,6 +129,8 @@ class Copies:
         connection = self._next_peer(record, copy, asker)
         if connection is None or through.steps < 1:
             return None
+        if not through.content and self._env.monotonic() < self._asleep_until.get(connection, 0.0):
+            return None
         places = self._places.setdefault(connection, [asyncio.Semaphore(_AT_ONCE) for _ in range(2)])
         seconds = through.steps * (CONTENT_SECONDS if through.content else _RECORD_SECONDS)
         fetch = m.Fetch((record.id,), devices=True, through=through)
@@ -126,15 +138,18 @@ class Copies:
             async with asyncio.timeout(seconds), places[through.content]:
                 reply = await connection.request(fetch, timeout_s=seconds)
         except (ConnectionClosed, TimeoutError):
+            self._asleep_until[connection] = self._env.monotonic() + _ASLEEP_SECONDS
             return None
         if not isinstance(reply, m.Records):
             return None
         if copy is not None and not through.content:
             records = await asyncio.to_thread(valid_records, reply.blocks)
-            records = belonging(records, record, is_trusted=connection.peer.author in self._people.view.near)
-            await self._store(
-                records, record, Source(copy.supplier, copy.device, self._env.now() - reply.age_ms)
-            )
+            is_trusted = connection.peer.author in (view := self._people.view).near
+            source = Source(copy.supplier, copy.device, self._env.now() - reply.age_ms, is_trusted)
+            await self._store(belonging(records, record, is_trusted=is_trusted), record, source)
+            if is_trusted and record.kind == "page" and is_ended(records, copy.item):
+                # Without the first version, the store cannot tell that the page's owner retracted it.
+                await self._env.store.write(lambda db: remove_copy(db, copy.item, view.known))
         return reply
 
     async def ask_for_content(self, record: Record) -> str | None:
@@ -177,9 +192,23 @@ class Copies:
             )
             for item in theirs[:_ROUND_COPIES]:
                 asked[item] = self._env.monotonic()
-                if held := await self._env.store.read(partial(current_version, item=item)):
-                    await self.bring(held.record, m.Through(item))
+                await self._confirm(item)
             await wakeup.wait(due - self._env.monotonic())
+
+    async def _confirm(self, item: Cid) -> None:
+        """Update a copy. One that the user could read offline stays so."""
+        read, current = self._env.store.read, partial(current_version, item=item)
+        if (old := await read(current)) is None:
+            return
+        was_readable = await read(
+            lambda db: (one := copy_of(db, item)) and one.opened and is_complete(db, old.rowid)
+        )
+        await self.bring(old.record, m.Through(item))
+        new = await read(current) if was_readable else None
+        if new and (payload := body_of(new.record).payload) and payload.size <= CARRIED_BYTES:
+            # Without room, the next reading says so.
+            with suppress(DomainError):
+                await self._fetcher.fetch(new, CONTENT_SECONDS)
 
     def _next_peer(self, record: Record, copy: Copy | None, asker: AuthorId | None) -> Connection | None:
         """Choose the author, or else the supplier, or else the nearest friend who syncs the author."""

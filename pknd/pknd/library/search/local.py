@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import DEFAULT_WEIGHTS, PASSER_BY, Rank, Weights, claims_much, rank
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
@@ -49,8 +49,8 @@ NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING = 1e-9
 _MOST_BEHIND = 1000
 """Maximum number of matches with a withheld text (the author's device lacks it) to pass for better ones."""
-_MOST_PASSERS_BY = 20
-"""Best matches of passers-by that are examined for one with all the words."""
+_SPARE_PASSERS_BY = 20
+"""Further matches of passers-by that are ranked. Then the search goes on among known people alone."""
 _MOST_TEXTS = 1000
 """Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
 
@@ -188,8 +188,7 @@ def local_query(
         _, block, received, *_, scope = row
         author, kind, claimed = glance_at(block)
         if outsiders is not None and author not in outsiders.view.near and not scope:
-            is_last = len(passers_by) >= _MOST_PASSERS_BY and outsiders.passes_by(author, row[0])
-            return PASSER_BY if is_last else rank_weights.most(rated=False)
+            return rank_weights.most(rated=False)
         return rank(
             1.0,
             # An upper bound: any sealed record may be one of a circle.
@@ -213,8 +212,10 @@ def local_query(
         )
         ranked = outsiders.ranked(ranked, hit.held) if outsiders else ranked
         best.enter(found := LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
-        if ranked.is_passer_by and len(passers_by) < _MOST_PASSERS_BY:
+        if outsiders and ranked.is_passer_by:
             passers_by.append(found)
+            if len(passers_by) == limit + _SPARE_PASSERS_BY:
+                best.only = replace(wanted, strangers=outsiders.strangers())
     hits = best.ordered()
     exact = next((hit for hit in passers_by if has_all_words(hit.held.record, query)), None)
     return hits if exact is None or exact in hits else [*hits, exact]
@@ -232,6 +233,8 @@ class _Best:
         self._standing = standing
         self._limit = limit
         self.ratings = ratings
+        self.only: Filter | None = None
+        """A narrower filter for the remaining matches."""
         self._unrated = weights.most(rated=False)
         self._rated = weights.most(rated=ratings.are_any)
         self._held: list[tuple[float, int, LocalHit]] = []
@@ -348,7 +351,7 @@ def _matches(
         if best is not None:
             best.ratings.look_at([doc for doc, _ in part])
             part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
-        allowed = admitted(db, [doc for doc, _ in part], wanted)
+        allowed = admitted(db, [doc for doc, _ in part], (best and best.only) or wanted)
         for doc, score in part:
             row = allowed.get(doc)
             if row is None or (best is not None and not best.may_take_row(row, score)):

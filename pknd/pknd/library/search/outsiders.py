@@ -11,7 +11,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank, Weights, as_passer_by, as_supplied
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, is_introduced
+from pknd.storage.store.records.lookup import Held, is_introduced, items_by_author
 from pknd.storage.store.records.supplied import copy_of
 
 
@@ -30,10 +30,11 @@ class Outsiders:
             supplier = copy.supplier if copy.author == record.author else None
         if supplier is not None and supplier in view.near:
             return as_supplied(rank, view.distances[supplier], view.weights.get(supplier, 1.0), self.weights)
-        return as_passer_by(rank, self.weights) if self.passes_by(record.author, held.rowid) else rank
+        is_known = record.author in view.known or is_introduced(self.db, held.rowid)
+        return rank if is_known else as_passer_by(rank, self.weights)
 
-    def passes_by(self, author: AuthorId, row: int) -> bool:
-        return author not in self.view.known and not is_introduced(self.db, row)
+    def strangers(self) -> tuple[AuthorId, ...]:
+        return tuple(items_by_author(self.db).keys() - self.view.known)
 
 
 def has_all_words(record: Record, query: Query) -> bool:

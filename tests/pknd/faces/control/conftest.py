@@ -60,7 +60,7 @@ class Script:
 
 
 class NoCopies:
-    async def open(self, typed: str, *, is_read: bool = False) -> None:
+    async def open(self, typed: str, **how: bool) -> None:
         pass
 
     introduce = open

@@ -17,13 +17,21 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
-from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, Hit, QueryRequest, QueryResult, Scope, Suggestion
+from pkn_protocol.control.query import (
+    DEFAULT_TIMEOUT_MS,
+    MOST_TIMEOUT_MS,
+    Hit,
+    QueryRequest,
+    QueryResult,
+    Scope,
+    Suggestion,
+)
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
-from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to
+from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
 from pknd.library.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
@@ -33,7 +41,6 @@ _PICTURES = 3
 """Pictures are found by their names alone, and a handbook has dozens called "logo"."""
 _MOST_FOLDERS = 200
 _Search = Callable[[QueryRequest], Awaitable[QueryResult]]
-_LONGER_MS = 15_000
 _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
 _MOST_SHARES, _MOST_TAGS = 8, 2_000
@@ -141,6 +148,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     kind = None if wanted.kind in (None, _TEXT) else Kind(wanted.kind)
     scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
     peers = {} if is_live or not wanted.words else face.services.query.peers(scope)
+    wait_ms = min(1000 * number(request.query, "wait"), MOST_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
     is_browser = IN_PLACE in request.headers or "text/html" in request.headers.get("Accept", "")
     is_asking = bool(peers) and is_browser and "wait" not in request.query
@@ -155,7 +163,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
             scope=Scope.LOCAL if is_live or is_asking else scope,
             explain=wanted.explains,
             words_only=is_live,
-            timeout_ms=_LONGER_MS if request.query.get("wait") == "longer" else DEFAULT_TIMEOUT_MS,
+            timeout_ms=wait_ms,
             as_typed=wanted.as_typed,
             circle=wanted.team,
             folder=wanted.folder,
@@ -207,6 +215,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         near=near,
         asked=asked,
         is_asking=is_asking,
+        longer=2 * wait_ms // 1000,
         waiting=lambda how: str(request.rel_url.update_query(wait=how)),
         cursor=None if listed is None else listed.cursor,
         by_whom=_shares(one.author for one in found),

@@ -43,13 +43,13 @@ IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
 COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
 """SQL for the items that came through a go-between. Trust in the author ends that state."""
-_NOT_CARRIED = f"NOT EXISTS (SELECT 1 FROM {COPIES} AND supplied.item = record.item AND NOT opened)"  # noqa: S608
-_INTRODUCED = (
-    f"({IN_CIRCLE} OR EXISTS (SELECT 1 FROM supplied WHERE supplied.item = record.item"  # noqa: S608
-    " AND supplied.author = record.author AND supplier IN (SELECT author FROM near))"
-    " OR EXISTS (SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"
-    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}))"
+_SHARED = (
+    "EXISTS (SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
+    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')})"
 )
+_ITS_COPY = f"SELECT 1 FROM {COPIES} AND supplied.item = record.item AND supplied.author = record.author"  # noqa: S608
+_NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
+_INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND supplier IN near))"
 """SQL for a stranger's items that a known person has supplied or shared."""
 
 

@@ -49,6 +49,10 @@ def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
         )
 
 
+def remove_copy(db: sqlite3.Connection, item: Cid, known: Collection[AuthorId]) -> None:
+    remove_records(db, [one.rowid for one in versions(db, item) if one.record.author not in known])
+
+
 def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: int, room: int) -> None:
     """Delete the copies that are no longer confirmed, and carried contents beyond `room` bytes.
 
@@ -61,16 +65,15 @@ def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: i
         if copy.item in kept:
             put_copy(db, copy._replace(lapsed=True))
         else:
-            remove_records(
-                db, [one.rowid for one in versions(db, copy.item) if one.record.author not in known]
-            )
+            remove_copy(db, copy.item, known)
     db.execute(
         "DELETE FROM supplied WHERE author IN (SELECT author FROM near)"
         " OR NOT EXISTS (SELECT 1 FROM record WHERE record.item = supplied.item AND head)"
     )
     for row, size in db.execute(
         "SELECT record, size FROM supplied CROSS JOIN record USING (item)"
-        " CROSS JOIN payload ON record = record.rowid WHERE complete AND NOT opened ORDER BY received DESC"
+        " CROSS JOIN payload ON record = record.rowid WHERE NOT opened AND record.author = supplied.author"
+        " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid) ORDER BY received DESC"
     ).fetchall():
         if (room := room - size) < 0:
             drop_payload(db, row)
