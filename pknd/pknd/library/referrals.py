@@ -51,9 +51,11 @@ from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import current_remark, name_of, own_remarks
 from pknd.storage.store.records.states import current_version, owner_of, state_of
-from pknd.storage.store.settings import COPIED_ANSWER
+from pknd.storage.store.settings import COPIED_ANSWER, DELETED_ANSWER
 
 _SUGGESTED = 2
+_MOST_COPIES = 3 * MOST_ANSWERS
+"""For one referral, edits included. Each is news to the asker."""
 _FETCH_SECONDS = 5.0
 _GATHER_SECONDS = 0.5
 """An import or a first sync changes many items, and none of this is urgent."""
@@ -114,7 +116,7 @@ class Referrals:
             return self._remarks.told(passed[person], held, unchanged=True)
         if len(passed) >= MOST_RECIPIENTS:
             message = f"you have passed it on to {MOST_RECIPIENTS} people, the maximum"
-            raise DomainError(ErrorCode.TOO_MANY, message, "delete one of those questions first")
+            raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
         if body_of(record).payload is not None:
             await self._contents.need(held, _FETCH_SECONDS)
         draft = await asyncio.to_thread(self._draft, held, audience, request.note)
@@ -145,6 +147,8 @@ class Referrals:
         changed = store.changes.wakeup(Topic.REMARKS, Topic.STATES, Topic.PEOPLE)
         while True:
             await store.pause.wait()
+            if deleted := await store.read(self._deleted):
+                await store.write(partial(_note_deleted, names=deleted))
             outdated, due = await store.read(lambda db: (dict(self._outdated(db)), list(self._due(db))))
             for name, audience in outdated.items():
                 await commit([retraction_draft(audience, name)])
@@ -165,7 +169,11 @@ class Referrals:
             person = only_member(referral.audience or "")
             if referral.by != self._env.keys.device or person is None or person not in view.trusted:
                 continue
-            if (question := current_version(db, item)) is None or question.record.audience in view.left:
+            if (
+                (question := current_version(db, item)) is None
+                or not question.head
+                or question.record.audience in view.left
+            ):
                 continue
             said = (
                 one.record
@@ -177,8 +185,13 @@ class Referrals:
                 for one in said
                 if isinstance(one.body, Comment) and one.body.onward
             }
+            written = COPIED_ANSWER.of(referral.item_id, "")
+            if len(written.members(db)) >= _MOST_COPIES:
+                continue
             for name, (version, words) in list(answers.items())[:MOST_ANSWERS]:
-                if version not in copied and not COPIED_ANSWER.of(version).exists(db):
+                if not (
+                    version in copied or written.of(version).exists(db) or DELETED_ANSWER.of(name).exists(db)
+                ):
                     text = self._name(person) + ANSWERS + clipped(words, ANSWER_BYTES)
                     base = tuple(dict.fromkeys((name, version)))
                     copy = Comment(question.record.id, text, base=base, mark=PASSED_ON)
@@ -188,15 +201,28 @@ class Referrals:
                         item,
                         body=copy,
                         # Without this note, a copy that the user deletes would be written again.
-                        along=partial(COPIED_ANSWER.of(version).put, value=b""),
+                        along=partial(written.of(version).put, value=version),
                         premises=[goes_on(state_of(db, item)), same_remarks(db, referral.item_id)],
                     )
+
+    def _deleted(self, db: sqlite3.Connection) -> list[Cid]:
+        """List the current answers whose copies a person has deleted. An edit must not bring them back."""
+        gone = set(map(Cid, COPIED_ANSWER.members(db).values())) - {
+            version for *_, version in self._copies(db)
+        }
+        names = (name_of(held.record) for version in gone if (held := get(db, version)) and held.shown)
+        return [name for name in names if not DELETED_ANSWER.of(name).exists(db)]
 
     def _outdated(self, db: sqlite3.Connection) -> Iterator[tuple[Cid, str | None]]:
         """Yield the referrals and copies to retract, each with its audience."""
         for referral, item in self._referrals(db):
             is_dropped = body_of(referral).derived_from in dropped_versions(db, item)
-            if is_dropped or _is_retracted(db, item) or new_item_of(db, item):
+            if (
+                is_dropped
+                or state_of(db, item).is_trashed
+                or _is_retracted(db, item)
+                or new_item_of(db, item)
+            ):
                 yield referral.item_id, referral.audience
         for copy, name, version in self._copies(db):
             answer = get(db, version)
@@ -225,6 +251,11 @@ class Referrals:
         """Return a person's own name. The user's name for them is private."""
         name = " ".join(self._publisher.people.names.get(person, "").split())
         return clipped(name, REFERRAL_NAME_BYTES) or "A friend"
+
+
+def _note_deleted(db: sqlite3.Connection, names: Iterable[Cid]) -> None:
+    for name in names:
+        DELETED_ANSWER.of(name).put(db, b"")
 
 
 def _is_retracted(db: sqlite3.Connection, name: Cid) -> bool:

@@ -152,6 +152,7 @@ class NetworkWing:
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
         self._hiding: Hiding = Hiding(env, config, people, self.host, changes, reach.memory)
+        self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
         self._discovering = asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
@@ -287,9 +288,11 @@ class NetworkWing:
 
     async def _close_strangers(self, *, dialled_too: bool) -> None:
         """End the connections that a hidden machine refuses. It dials strangers only at the user's wish."""
+        known, self._neighbours = self._neighbours, self._social.people.view.neighbours
         for connection in list(self.channel.connections.values()):
             stays = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
-            if (dialled_too or not stays) and self._hiding.shuts_out(connection.peer.author):
+            is_due = dialled_too or not stays or connection.peer.author in known
+            if is_due and self._hiding.shuts_out(connection.peer.author):
                 await connection.close(CloseCode.BLOCKED, HIDDEN)
 
     async def _received(self, taken: Taken, _: object) -> None:

@@ -305,6 +305,7 @@ _ITEM_FIELDS = {
     "draft": _bytes(lambda size: size in limits.DRAFT_SIZES),
     "cleaned": _Field(read_time),
     "ended": _Field(lambda f, _: read_ended(f)),
+    "copied": _Field(_read_true),
     "onward": _Field(_read_true, is_repeated=True),
     "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
 }

@@ -101,6 +101,8 @@ class Item:
     """One of `ENDINGS`, in the placeholder that stays of an item."""
     annex: Cid | None = None
     """The page whose earlier signatures or comments this attached file holds."""
+    copied: bool = False
+    """A folder's copy brought this very version. A later import repeats only `source`."""
     onward: bool = False
     """The readers of this question may pass it on, with its author's name."""
     referral: Referral | None = None

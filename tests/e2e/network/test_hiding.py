@@ -31,6 +31,11 @@ def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) 
         anna.pkn("untrust", sam.id)
         settle()
         assert not anna.online()
+        anna.trust(sam)
+        anna.connect(sam)
+        anna.pkn("untrust", sam.id)
+        settle()
+        assert not anna.online()
 
 
 @pytest.mark.slow

@@ -104,9 +104,10 @@ def test_each_writer_can_take_their_words_back(three: Three, to: str) -> None:
     do(bea, "retract", answer, "--yes")
     assert answers(anna, question) == []
 
-    do(bea, "answer", referral, "Buy mine!", "--onward")
+    advert = do(bea, "answer", referral, "Buy mine!", "--onward")
     do(carla, "retract", carla.pkn("show", question)["comments"][0]["id"], "--yes")
     carla.stop()
+    bea.control.call(EDIT.of(advert), EditRequest(text="Buy mine now!"))
     do(bea, "answer", referral, "Or clean it.", "--onward")
     do(carla.start(), "connect", anna.address)
     do(carla, "connect", bea.address)

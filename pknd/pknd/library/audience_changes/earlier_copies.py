@@ -27,12 +27,14 @@ class EarlierCopy:
     state: ItemState
     base: Held | None
     """The last version that came from the original. An update replaces it, and so merges with edits."""
+    has_drop: bool = False
+    """A later version was erased. It may have been an update, whose words must not return."""
 
     def obstacle(self, view: PeopleView) -> str | None:
         """Say why the copy gets no update."""
         if self.state.is_trashed:
             return "the copy was deleted there"
-        if self.state.cleaned:
+        if self.state.cleaned or self.has_drop:
             return "words were erased in the copy"
         if self.base is None:
             return "a page of yours with that title is in the way"
@@ -46,7 +48,9 @@ def find_copies(
 
     def counts(state: ItemState) -> bool:
         # A user who has deleted a copy, and copies again, wants a new one.
-        return bool(state.heads) and not (state.is_trashed and state.trash.author == view.me)
+        return bool(state.heads) and not (
+            state.is_trashed and state.trash.author == view.me and not state.ended
+        )
 
     originals, found = {copy_hash(item): item for item in places}, dict[Cid, EarlierCopy]()
     rows = db.execute(
@@ -56,7 +60,10 @@ def find_copies(
         (circle,),
     )
     named = [
-        (originals[source], held) for cid, source in rows if source in originals if (held := get(db, cid))
+        (originals[source], held)
+        for cid, source in rows
+        if source in originals
+        if (held := get(db, cid)) and body_of(held).copied
     ]
     wanted = {one.record.item_id for _, one in named if _is_within(body_of(one).path, within)}
     for item, held in named:
@@ -65,7 +72,10 @@ def find_copies(
             continue
         # Of several sets of copies, the one at the expected place is meant.
         if item not in found or (state.path or TOP) == places[item] != (found[item].state.path or TOP):
-            found[item] = EarlierCopy(state, held)
+            drops = "SELECT 1 FROM record WHERE item = ? AND +kind = 'drop' AND +rowid > ?"
+            found[item] = EarlierCopy(
+                state, held, bool(db.execute(drops, (state.item, held.rowid)).fetchone())
+            )
     taken = {held.record.item_id for _, held in named}
     query = "SELECT item FROM item_state WHERE circle = ? AND NOT attached"
     by_name = defaultdict[bytes, list[ItemState]](list)
@@ -79,6 +89,12 @@ def find_copies(
             found[original.item] = copy
             taken.add(copy.state.item)
     return found
+
+
+def is_deleted_in(db: sqlite3.Connection, original: Cid, circle: str) -> bool:
+    """Tell whether a circle has an attachment's copy in its trash."""
+    query = "SELECT item FROM moved CROSS JOIN record ON record.rowid = record WHERE old = ? AND audience = ?"
+    return any(state_of(db, item).is_trashed for (item,) in db.execute(query, (original, circle)).fetchall())
 
 
 def _is_within(path: str | None, folder: str) -> bool:

@@ -23,7 +23,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
-from pknd.library.audience_changes.earlier_copies import is_current
+from pknd.library.audience_changes.earlier_copies import is_current, is_deleted_in
 from pknd.library.audience_changes.endings import (
     deletions,
     last_versions,
@@ -156,7 +156,12 @@ class ItemReaders:
     def _is_copied(self, plan: AudienceChangePlan) -> bool:
         """Tell whether an earlier copy has got all that the plan would bring. Blocking."""
         files = {one.id: one.done.record.item_id for one in plan.attachments if one.done}
-        if (base := plan.base) is None or len(files) < len(plan.attachments):
+        lacking = [one.id for one in plan.attachments if not one.done]
+        if plan.base is not None and self._env.store.read_now(
+            lambda db: any(is_deleted_in(db, item, plan.audience) for item in lacking)
+        ):
+            raise DomainError(ErrorCode.CONFLICT, "an update would bring back a file that was deleted there")
+        if (base := plan.base) is None or lacking:
             return False
         content = self._draft(plan, plan.item, files).content
         return self._env.store.read_now(lambda db: is_current(db, base, content, files.values()))
@@ -263,7 +268,7 @@ class ItemReaders:
             replaces = store.read_now(partial(replaced_with, bases=[plan.base.record.id]))
             draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
             draft = draft.stating(path=None, rank=None)
-        draft, body = draft.stating(source=plan.source), body_of(one.held)
+        draft, body = draft.stating(source=plan.source, copied=plan.source is not None), body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.

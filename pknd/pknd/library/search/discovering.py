@@ -16,7 +16,7 @@ from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.query import BadQuery
-from pkn_protocol.search.rank import Weights
+from pkn_protocol.search.rank import DAY_MS, Weights
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pknd.base.errors import DomainError
 from pknd.library.reading.summaries import Holders, summary_of
@@ -44,6 +44,8 @@ if TYPE_CHECKING:
 MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
 SHOWN_ITEMS = 3
+_FAR_QUESTIONS = 10
+"""Questions a day that may become news, from all people behind one voucher."""
 _OWN_VERSIONS = 4
 
 
@@ -121,11 +123,13 @@ class Discovering:
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
         """Tell whether the user may answer a question, or knows a friend to whom they may pass it on."""
         view, record = self._people.view, question.record
-        if referral_in(record) is not None:
+        is_close = view.distance(record.author, record.audience) == 1
+        if is_close and referral_in(record) is not None:
             return True
+        if not is_close and _asked_before(db, question, view) >= _FAR_QUESTIONS:
+            return False
         knowing = self.knowing(db, question)
         # A friend of a friend may trouble only the experts themselves.
-        is_close = view.distance(record.author, record.audience) == 1
         return view.me in knowing or (is_close and bool(knowing) and may_pass_on(record, record.author))
 
     def knowing(self, db: sqlite3.Connection, question: Held) -> list[AuthorId]:
@@ -226,6 +230,14 @@ class Discovering:
             doubted=view.doubted,
             limit=limit,
         )
+
+
+def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> int:
+    """Count the questions that came in the day before this one, from behind the same voucher."""
+    query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
+    voucher = view.introducers.get(question.record.author)
+    rows = db.execute(query, (question.received - DAY_MS, question.rowid))
+    return sum(view.introducers.get(author) == voucher for (author,) in rows)
 
 
 def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[AuthorId]:

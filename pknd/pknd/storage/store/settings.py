@@ -110,7 +110,8 @@ REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: th
 NEWS_LOOKED = Setting("news-looked", DIGITS)  # when news were last marked as seen
 NOTIFIED = Setting("notified:", CBOR)  # by screen: hashes of the inbox entries that it has notified of
 WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
-COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by version, empty: it was passed back to the asker
+COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by referral and version: the version, once passed back
+DELETED_ANSWER = Setting("deleted-answer:", BYTES)  # by name, empty: a person deleted its copy
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 

@@ -337,3 +337,35 @@ async def test_the_browser_updates_a_copied_file_and_spares_a_namesake(tmp_path:
         assert "is in the way" in plan and 'name="plan"' not in plan
         await lists(cem, "Hours:board", "table.bin:board")
         await reads(cem, other, "# Hours\n\nTheirs.\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("act", ["import", "trash", "erase"])
+async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: Path, act: str) -> None:
+    async with two_circles(tmp_path) as (ann, _, cem):
+        asked = ReadersRequest("board", keep=True, confirmed=True, others=True, circle="team")
+        (file := tmp_path / "form.md").write_text(f"# Form\n\n![](pkn:{await picture(ann, tmp_path)})\n")
+        await ann.library.items.publish(
+            PublishRequest(path=str(file), audience="team", kind=Kind.PAGE, folder="api")
+        )
+        await ann.social.circles.admin("board", CircleRequest(("Cem",)))
+        [copy] = (await ann.library.readers.change("api/", asked)).moved
+        await settle()
+        theirs = await seen(cem, copy.item)
+        if act == "import":
+            (folder := tmp_path / "theirs" / "api").mkdir(parents=True)
+            (folder / "form.md").write_text(f"{theirs.text}\nBy FTP.\n")
+            assert [
+                one
+                async for one in cem.transfer.work.import_paths(
+                    ImportRequest((str(folder.parent),), "board", continues=True, pages=True)
+                )
+            ]
+            assert "FTP" in str(await text_of(cem, copy.item))
+        else:
+            await cem.library.items.retract(theirs.links[0], trash=True)
+        await settle()
+        if act == "erase":
+            await cem.library.items.retract(theirs.links[0], others=True)
+            await settle()
+        assert (await ann.library.readers.change("api/", asked)).pages == 0
