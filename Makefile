@@ -62,10 +62,11 @@ test-long:
 	$(MAKE) --keep-going --jobs=1 $(LONG_STAGES)
 
 test-long-sizes: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis" $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis and not timed" $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
 
 test-long-alone: bytecode
-	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m long $(ALONE)
+	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m timed
+	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m "long and not timed" $(ALONE)
 
 test-long-properties: bytecode
 	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m hypothesis --hypothesis-profile=explore
@@ -103,7 +104,7 @@ bench: $(STAMP) editor
 	$(BIN)/python -m bench
 
 lock: $(STAMP)
-	$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
+	$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
 
 clean:
 	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine build/installer .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -10,12 +10,29 @@ permissions:
   contents: read
 
 jobs:
-  check-and-test:
+  linux:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
         # pycddl, which tests need, has no later wheels. `make test-long` tries the newest Python.
+        python: ["3.11", "3.13"]
+    uses: ./.github/workflows/linux.yml
+    with:
+      python: ${{ matrix.python }}
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: linux
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: apt-get update -q && apt-get install -y -q nsis && make installer && .venv/bin/uv build
+
+  # docs/systems.md says what has been tried on these.
+  other-systems:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
         python: ["3.11", "3.13"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90

@@ -9,6 +9,7 @@ import pickle
 import traceback
 from collections.abc import AsyncIterator
 from dataclasses import MISSING, fields
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -19,13 +20,27 @@ from openapi_spec_validator import validate
 import pkn_client
 from pkn_cli import failures
 from pkn_cli.client import ControlClient, path_of
-from pkn_protocol.control import items, news, people, status
+from pkn_protocol.control import circles, items, news, people, status
 from pkn_protocol.control.routes import Route, Stream, all_routes
 from tests.support.inside import Inside
 from tests.support.sizes import sizes
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 OPENAPI = json.loads((DOCS / "openapi.json").read_text("utf-8"))
+MAY_REFUSE = """
+POST:circles/{circle}/add POST:circles/{circle}/accept POST:circles/{circle}/leave
+POST:circles/{circle}/continue POST:tree/move GET:comments/{comment} POST:comments/{comment}/decline
+POST:devices/{device}/remove PUT:devices/{device}/name POST:feeds POST:feeds/download POST:folders
+POST:joins PUT:circles/{circle}/mailbox POST:circles/{circle}/mailbox/end POST:watched POST:watched/remove
+POST:items/{item}/merge GET:items/{item}/changes POST:people/{person}/vouch GET:peers/{device}
+POST:peers/connect POST:items/{item}/readers PUT:items/{item}/rating POST:items/{item}/tags
+POST:items/{item}/share POST:circles/{circle}/role POST:items/{item}/sign-offs/requests
+POST:items/{item}/sign-offs/reminders POST:items/{item}/sign-offs/end POST:items/{item}/sign-offs/text
+GET:items/{item}/sign-offs/changes GET:items/{item}/sign-offs/proof POST:import POST:retract
+DELETE:drafts/{draft} DELETE:feeds/{feed} DELETE:folders DELETE:joins/{number} DELETE:phones/{number}
+DELETE:items/{item}/rating
+"""
+"""Routes that need more than plain values and a team's new page. All others must give their reply."""
 
 
 @pytest.fixture
@@ -91,20 +106,31 @@ def test_an_error_shows_its_hint_also_from_another_process(tmp_path: Path) -> No
         assert error.hint in "".join(traceback.format_exception(copy))
 
 
-async def test_every_route_is_served_and_answers_as_the_document_says(home: Path, tmp_path: Path) -> None:
+async def test_every_route_is_served_and_its_reply_fits_the_document(home: Path, tmp_path: Path) -> None:
     pkn = pkn_client.connect(home)
 
+    teams = (f"wing{number}" for number in count())
+
+    def found_team(name: str) -> None:
+        pkn.call(circles.NEW_CIRCLE.of(name), circles.CircleRequest(("Bruno",)))
+
     def ask(route: Route[Any, Any]) -> bool:
-        values: dict[str, str | int]
-        values = {"person": "Bruno", "key": "max_disk", "number": 1}
+        values: dict[str, Any] = {"person": "Bruno", "people": ("Bruno",), "number": 1, "text": "Lift"}
+        values |= {"key": "max_disk", "value": "9 GB", "query": "lift", "circle": "wing"}
         values |= {"path": str(tmp_path / route.path.replace("/", "-")), "address": "127.0.0.1:no-port"}
         needed = [
             one
             for one in (fields(route.request) if route.request else ())
-            if one.default is MISSING is one.default_factory
+            if one.default is MISSING is one.default_factory or one.name in ("text", "people", "query")
         ]
-        if "item" in (*route.names, *(one.name for one in needed)):
-            values["item"] = pkn.publish(f"Lift {route}").id
+        names = {*route.names, *(one.name for one in needed)}
+        if "circle" in names:
+            values["circle"] = next(teams)
+            if route is not circles.NEW_CIRCLE:
+                found_team(values["circle"])
+        if "item" in names:
+            page = items.PublishRequest(text=f"Lift {route}", audience=values["circle"], kind="page")
+            values["item"] = pkn.call(items.PUBLISH, page).id
         given = {one.name: values.get(one.name, 1 if one.type == "int" else "lift") for one in needed}
         request = route.request(**given) if route.request else None
         route = route.of(*(values.get(name, "lift") for name in route.names))
@@ -122,10 +148,14 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
         OAS32Validator({**schema, "components": OPENAPI["components"]}).validate(reply)
         return True
 
+    await asyncio.to_thread(found_team, "wing")
     # The page's examples read a content, and daemons in this process have no log.
     routes = [one for one in all_routes().values() if one not in (items.PAYLOAD, status.LOG)]
     routes.sort(key=lambda one: (one is status.SHUT_DOWN, one.method == "DELETE"))
-    assert sum([await asyncio.to_thread(ask, route) for route in routes]) > len(routes) / 2
+    refused = [route for route in routes if not await asyncio.to_thread(ask, route)]
+    assert not {f"{route.method}:{route.path.removeprefix('/v1/')}" for route in refused} - set(
+        MAY_REFUSE.split()
+    )
 
 
 @pytest.mark.slow

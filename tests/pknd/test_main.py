@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from pknd.main import HOME_IN_USE
+from tests.support.sizes import promised
 
 _START = """
 import asyncio, sys, time
@@ -67,12 +68,15 @@ def run_to_end(run: str, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_ends_it_in_order_within_two_seconds(tmp_path: Path, number: signal.Signals) -> None:
+@promised(2)
+def test_a_signal_ends_it_in_order_within_two_seconds(
+    seconds: float, tmp_path: Path, number: signal.Signals
+) -> None:
     with started("until_asked", "--home", str(tmp_path / "home")) as process:
         asked = time.monotonic()
         process.send_signal(number)
         _, errors = process.communicate(timeout=30)
-        assert time.monotonic() - asked < 2
+        assert time.monotonic() - asked < seconds
     assert process.returncode == 0
     assert errors.splitlines()[-1].endswith("event=daemon.stopped")
 

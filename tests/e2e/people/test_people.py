@@ -10,15 +10,11 @@ from typing import Any
 import pytest
 
 from pkn_protocol.records.ids import parse_did_key
-from tests.support.harness import WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode, settle
+from tests.support.sizes import promised
 
 SECRET = "The walnut ledger lies under the third zinnia."
-
-
-def promised(seconds: float) -> pytest.MarkDecorator:
-    """Hold a test to its promised time among the long tests, which have the machine to themselves."""
-    return pytest.mark.parametrize("seconds", [WAIT_SECONDS, pytest.param(seconds, marks=pytest.mark.long)])
 
 
 @promised(5)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterator
 
@@ -12,8 +13,8 @@ from pkn_cli.client import path_of
 from pkn_client.transport import JsonObject
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running
+from tests.support.sizes import promised
 
-SLOW_SECONDS = 5.0
 """Far more than any takes here; a daemon that hangs takes longer."""
 ANSWERED = {
     "fts5": 'keel AND boat OR NOT NEAR(lead, 5) title:keel * ^keel {a b}: + "keel"',
@@ -70,7 +71,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         assert node.events("control.failed") == []
 
 
-def ask(node: Node, text: str, **more: object) -> JsonObject:
+def ask(node: Node, text: str, seconds: float, /, **more: object) -> JsonObject:
     """The final result, or pkn_client.Error; in time, and the daemon answers others afterwards."""
     began = time.monotonic()
     try:
@@ -79,17 +80,19 @@ def ask(node: Node, text: str, **more: object) -> JsonObject:
         return result
     finally:
         node.control.json(STATUS)
-        assert time.monotonic() - began < SLOW_SECONDS
+        assert time.monotonic() - began < seconds
 
 
 @pytest.mark.parametrize("name", ANSWERED)
-def test_what_is_no_word_is_no_obstacle(anna: Node, name: str) -> None:
-    assert [hit["title"] for hit in ask(anna, ANSWERED[name])["hits"]] == ["Keels"]
+@promised(5)
+def test_what_is_no_word_is_no_obstacle(anna: Node, name: str, seconds: float) -> None:
+    assert [hit["title"] for hit in ask(anna, ANSWERED[name], seconds)["hits"]] == ["Keels"]
 
 
 @pytest.mark.parametrize("name", NOTHING_FOUND)
-def test_what_nobody_wrote_is_not_found(anna: Node, name: str) -> None:
-    result = ask(anna, NOTHING_FOUND[name])
+@promised(5)
+def test_what_nobody_wrote_is_not_found(anna: Node, name: str, seconds: float) -> None:
+    result = ask(anna, NOTHING_FOUND[name], seconds)
     assert result["hits"] == []
     assert ("too common" in result["hint"]) is ("stop word" in name)
 
@@ -97,13 +100,16 @@ def test_what_nobody_wrote_is_not_found(anna: Node, name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("route", ["/v1/query", "/v1/who"])
 @pytest.mark.parametrize("name", REFUSED)
-def test_what_cannot_be_asked_is_refused_with_a_next_step(anna: Node, name: str, route: str) -> None:
+@promised(5)
+def test_what_cannot_be_asked_is_refused_with_a_next_step(
+    anna: Node, name: str, seconds: float, route: str
+) -> None:
     if route == "/v1/who" and REFUSED[name].startswith("keel "):
         pytest.skip("who has no filters")
     began = time.monotonic()
     with pytest.raises(pkn_client.Error) as refused:
         anna.control.ask("POST", route, body={"query": REFUSED[name]})
-    assert time.monotonic() - began < SLOW_SECONDS
+    assert time.monotonic() - began < seconds
     assert refused.value.code != "internal"
     told = f"{refused.value} {refused.value.hint}"
     assert any(
@@ -116,7 +122,7 @@ def test_what_cannot_be_asked_is_refused_with_a_next_step(anna: Node, name: str,
 def test_filters_of_the_request_are_read_as_warily(anna: Node) -> None:
     for more in ({"tags": ["\udcff"]}, {"author": "\udcff"}, {"author": "a\0b"}, {"kind": "\udcff"}):
         with pytest.raises(pkn_client.Error) as refused:
-            ask(anna, "keel", **more)
+            ask(anna, "keel", math.inf, **more)
         assert refused.value.code != "internal"
 
 

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import parse_query
+from tests.support.sizes import promised
 
 FILLER = "Nothing of interest stands in this sentence at all. " * 12
 
@@ -77,11 +78,12 @@ def test_words_that_change_their_length_in_their_normal_form_are_marked_as_they_
     assert marked(passage_of("Die STRASSE, die Straße.", "straße", "de")) == ["STRASSE", "Straße"]
 
 
-def test_a_long_text_is_read_fast() -> None:
+@promised(1)
+def test_a_long_text_is_read_fast(seconds: float) -> None:
     text = "the boundary layer of some wing is thin and turbulent there " * 3000
     begin = time.process_time()
     assert passage_of(text, "boundary layer") is not None
-    assert time.process_time() - begin < 1
+    assert time.process_time() - begin < seconds
 
 
 @given(

@@ -17,6 +17,7 @@ from pkn_protocol.search.variants import Likeness, Ranked, VariantGroup, Variant
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from tests.support.people import NOW, Person
+from tests.support.sizes import promised
 
 ANN, BEN = Person("ann"), Person("ben")
 TEXT = (
@@ -177,7 +178,8 @@ def test_groups_are_those_of_comparing_each_with_each(seed: int) -> None:
 
 
 @pytest.mark.slow
-def test_many_texts_that_are_half_alike_are_grouped_in_passing() -> None:
+@promised(2)
+def test_many_texts_that_are_half_alike_are_grouped_in_passing(seconds: float) -> None:
     chance = Random(5)
     common, others = chance.sample(range(1 << 24), 150), chance.sample(range(1 << 24), 900)
     sketches = [make_sketch(common + chance.sample(others, 60)) for _ in range(700)]
@@ -188,4 +190,4 @@ def test_many_texts_that_are_half_alike_are_grouped_in_passing() -> None:
     began = process_time()
     assert len(Variants().grouped([Ranked(record, 1.0) for record in records], 200)) == 200
     # Each with each takes ten times as long.
-    assert process_time() - began < 2
+    assert process_time() - began < seconds

@@ -27,6 +27,7 @@ from pknd.faces.services import Services
 from pknd.storage.home import Home, open_home
 from tests.pknd.faces.control.conftest import Script, Server
 from tests.support.inside import DEADLINE_SECONDS
+from tests.support.sizes import promised
 
 NOBODY = 65_534
 # The interpreter may lie where another user cannot read it: the child becomes that user once it runs.
@@ -185,7 +186,10 @@ def test_the_longest_path_that_fits_stays_in_the_home() -> None:
     assert socket_path(home + "x", 1).startswith("/tmp/pkn-1-")
 
 
-async def test_streams_do_not_hold_up_the_end(home: Home, services: Services, script: Script) -> None:
+@promised(2)
+async def test_streams_do_not_hold_up_the_end(
+    seconds: float, home: Home, services: Services, script: Script
+) -> None:
     script.held = asyncio.Event()
     async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(home.socket))) as client:
         async with serving(home, services):
@@ -193,7 +197,7 @@ async def test_streams_do_not_hold_up_the_end(home: Home, services: Services, sc
             asking = await client.post("http://pkn/v1/query", json={"query": "x"})
             await asyncio.wait_for(script.begun.wait(), DEADLINE_SECONDS)
             started = time.monotonic()
-        assert time.monotonic() - started < 2
+        assert time.monotonic() - started < seconds
         assert script.ended.is_set()
         following.close()
         asking.close()

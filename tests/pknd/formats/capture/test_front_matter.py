@@ -15,7 +15,6 @@ from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.sources.publish import capture_given
-from tests.support.sizes import sizes
 
 BODY = "# Diary\n\nOnly for me.\n"
 READ = {
@@ -281,12 +280,12 @@ def test_aliases_are_other_names_and_no_addresses() -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timed
 @pytest.mark.parametrize(
     "part", ["- a\n", "a: &x [*x]\n", "#a ", "[[a", "a:: b\n", "`", "%%", "<!--", "\n ", "= "]
 )
-@sizes("times", 50_000, 200_000)
-def test_no_text_takes_quadratic_time(times: int, part: str) -> None:
+def test_no_text_takes_quadratic_time(part: str) -> None:
     def seconds(text: str) -> float:
         began = time.process_time()
         capture_markdown("---\n" + text, fallback_title="x")
@@ -294,7 +293,7 @@ def test_no_text_takes_quadratic_time(times: int, part: str) -> None:
         return time.process_time() - began
 
     # Quadratic time would be 400 times as long. Windows' clock has steps of 16 ms.
-    assert seconds(part * times) < 80 * (seconds(part * (times // 20)) + 0.016)
+    assert seconds(part * 200_000) < 80 * (seconds(part * 10_000) + 0.016)
 
 
 def test_norwegian_is_a_language() -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
+from tests.support.sizes import promised
 
 
 @pytest.mark.parametrize(
@@ -48,12 +49,13 @@ def test_other_texts_are_not_held_back(text: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["_" * 100_000, ("](a " + " " * 900 + ")") * 300], ids=("line", "spaces"))
-def test_long_lines_of_one_sign_are_read_at_once(text: str, tmp_path: Path) -> None:
+@promised(2)
+def test_long_lines_of_one_sign_are_read_at_once(seconds: float, text: str, tmp_path: Path) -> None:
     path = tmp_path / "form.md"
     path.write_text(text)
     began = time.process_time()
     capture_file(path)
-    assert time.process_time() - began < 2
+    assert time.process_time() - began < seconds
 
 
 @pytest.mark.needs("posix")

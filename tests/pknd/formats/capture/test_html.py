@@ -7,6 +7,7 @@ import time
 import pytest
 
 from pknd.formats.capture.syntax.html import title_and_text, visible_text
+from tests.support.sizes import promised
 
 
 @pytest.mark.parametrize(
@@ -42,7 +43,8 @@ def test_the_title_is_told_apart_from_the_text() -> None:
 @pytest.mark.parametrize(
     "part", ["<!--", "<a ", "<", "</", "&", "<p a='", "<script>", "<title>", "<template><", "\n "]
 )
-def test_a_broken_page_takes_no_quadratic_time(part: str) -> None:
+@promised(5)
+def test_a_broken_page_takes_no_quadratic_time(seconds: float, part: str) -> None:
     began = time.process_time()
     visible_text(part * 100_000)
-    assert time.process_time() - began < 5
+    assert time.process_time() - began < seconds

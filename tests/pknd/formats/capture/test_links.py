@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.formats.capture.syntax.links import links_of
+from tests.support.sizes import promised
 
 FORMS = {
     "[x](a.md) and ![y](b.png)": ["a.md", "b.png"],
@@ -50,10 +51,11 @@ def test_links_are_found_as_they_are_written(text: str, links: list[str]) -> Non
     "part",
     ["](", "[[", "[a]: ", "](((", "`", "``", "<a ", "<code>", "{% link ", "{{< ref ", "~~~\n", "]((a)"],
 )
-def test_no_text_takes_long(part: str) -> None:
+@promised(5)
+def test_no_text_takes_long(seconds: float, part: str) -> None:
     began = time.process_time()
     links_of(part * 100_000)
-    assert time.process_time() - began < 5
+    assert time.process_time() - began < seconds
 
 
 @given(st.text(alphabet="[]()`<>!|#\\ \n\t-ab{%}\"':/.~", max_size=200))

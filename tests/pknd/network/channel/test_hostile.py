@@ -22,6 +22,7 @@ from pknd.network.channel.tls import client_context
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party
 from tests.support.settling import settle
+from tests.support.sizes import promised
 
 Events = Callable[[str], list[dict[str, Any]]]
 
@@ -325,7 +326,10 @@ async def test_strangers_have_only_so_many_places_and_near_people_always_one(
     await parties[2].dial(ada)
 
 
-async def test_a_stranger_that_sends_much_is_read_slowly(make: PartyFactory, short: Limits) -> None:
+@promised(3)
+async def test_a_stranger_that_sends_much_is_read_slowly(
+    seconds: float, make: PartyFactory, short: Limits
+) -> None:
     limits = replace(short, strangers_burst=20_000, strangers_rate=100_000)
     ada, bruno = await make("ada", limits=limits, near=False), await make("bruno")
     link = await bruno.dial(ada)
@@ -334,5 +338,5 @@ async def test_a_stranger_that_sends_much_is_read_slowly(make: PartyFactory, sho
     for _ in range(5):
         await link.send(m.Push(bytes(8), (bytes(10_000),)))
     await ada.until(lambda: len(ada.heard.messages) == 5)
-    assert 0.2 < loop.time() - began < 3
+    assert 0.2 < loop.time() - began < seconds
     assert not ada.heard.violations

@@ -22,6 +22,7 @@ from pknd.network.reach.introducer import PAIR_BURST, PAIR_RATE
 from tests.support.inside import Inside
 from tests.support.party import LOOPBACK, Party
 from tests.support.settling import settle
+from tests.support.sizes import promised
 
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 HANDLE = b"h" * 16
@@ -157,13 +158,14 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
 
 
 @pytest.mark.slow
-async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(scene: Scene) -> None:
+@promised(1)
+async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(seconds: float, scene: Scene) -> None:
     halves = [await scene.show(bytes(16)) for _ in range(8)]
     assert await carries(*await scene.pipe())
     cpu = time.thread_time()
     await settle(seconds=Limits().handshake_seconds)
     assert all(reader.at_eof() or reader.exception() for reader, _ in halves)
-    assert time.thread_time() - cpu < 1
+    assert time.thread_time() - cpu < seconds
 
 
 @pytest.mark.slow

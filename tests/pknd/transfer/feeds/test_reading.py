@@ -10,6 +10,7 @@ import pytest
 from pknd.formats.media.feed_facts import MOST_ENTRIES, Enclosure, FeedFacts, ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from tests.support.feed_texts import ATOM, PODCAST, entry, json_feed, rss
+from tests.support.sizes import promised
 
 ADDRESS = "http://wind.example/feed"
 
@@ -88,7 +89,8 @@ def test_the_newest_of_many_entries_are_read(reader: FeedReader) -> None:
     ]
 
 
-def test_hostile_feeds_end_soon(reader: FeedReader) -> None:
+@promised(10)
+def test_hostile_feeds_end_soon(seconds: float, reader: FeedReader) -> None:
     began = time.monotonic()
     assert reader.feed(b"<rss version='2.0'><channel>" + b"<a>" * 3_300_000, ADDRESS, "text/xml") is None
     levels = b"".join(b'<!ENTITY l%d "%s">' % (n, b"&l%d;" % (n - 1) * 10) for n in range(1, 12))
@@ -96,7 +98,7 @@ def test_hostile_feeds_end_soon(reader: FeedReader) -> None:
     found = reader.feed(bomb + b"</channel></rss>", ADDRESS, "text/xml")
     assert found is None or len(found.title) < 1_000
     assert reader.feeds_in(bomb.replace(b"rss", b"opml") + b"</channel></opml>") == []
-    assert time.monotonic() - began < 10
+    assert time.monotonic() - began < seconds
     # The process still reads.
     assert read(reader, rss(entry(1))).is_feed
 

@@ -1,0 +1,23 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: .ci/run test-long
+  jitter:
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: PKN_JITTER=1 .ci/run test
+  newest-dependencies:
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: make lock ARGS=--upgrade && .ci/run test-all
