@@ -9,15 +9,12 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.log import LogHistory
 from pknd.base.tasks import kept_up
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serving
-from pknd.faces.services import Services
 from pknd.faces.wiring import FacesWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import open_network
-from pknd.social.circles.roles import Roles
 from pknd.social.wiring import open_social
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -57,16 +54,15 @@ class Daemon:
         self.social = social = await open_social(storage)
         self.network = network = await open_network(storage, social)
         self.library = library = LibraryWing(storage, social, network)
-        self.faces = faces = FacesWing(storage, social, network, library, lambda: services)
-        self.transfer = transfer = TransferWing(storage, social, network, library, faces.browser.site)
-        services: Services = self._services()
+        self.transfer = transfer = TransferWing(storage, social, network, library, self._site)
+        self.faces = faces = FacesWing(storage, social, network, library, transfer, self.stop)
         loops = network.loops | library.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.recall(network.candidates)
         await network.channel.start(storage.config.config.listen, library.peer_handlers)
         log.event("daemon.listening", address=" ".join(network.directory.listening()))
         try:
-            async with asyncio.TaskGroup() as tasks, serving(storage.home, services):
+            async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
                 await faces.start()
                 env.store.look_through()
@@ -85,55 +81,5 @@ class Daemon:
     def stop(self) -> None:
         self._stop.set()
 
-    def _services(self) -> Services:
-        """List what the wings offer to the faces."""
-        social, network, library = self.social, self.network, self.library
-        faces, transfer = self.faces, self.transfer
-        return Services(
-            status=faces.report,
-            review=faces.review,
-            old_trust=faces.report.old_trust,
-            identity=library.identity,
-            collections=library.collections,
-            deliveries=network.deliveries,
-            mailboxes=faces.mailboxes,
-            shelf=library.shelf,
-            templates=library.templates,
-            referrals=library.referrals,
-            notebook=library.notebook,
-            items=library.items,
-            editing=library.editing,
-            live=library.live,
-            drafts=library.drafts,
-            readers=library.readers,
-            remarks=library.remarks,
-            sign_offs=library.sign_offs,
-            work=transfer.work,
-            folders=transfer.folders,
-            exports=transfer.exports,
-            query=library.queries,
-            copies=library.copies,
-            discovering=library.discovering,
-            news=library.news,
-            notifications=faces.notifications,
-            watching=library.watching,
-            feeds=transfer.feeds,
-            own_feeds=transfer.own_feeds,
-            people=social.people,
-            circles=social.circles,
-            roles=Roles(self.storage.env, social.people, social.circles),
-            devices=network.devices,
-            device_removal=network.device_removal,
-            duplicates=library.duplicates,
-            device_invitations=network.device_invitations,
-            invitations=network.invitations,
-            joins=network.joins,
-            newer_releases=faces.newer_releases,
-            peers=network.directory,
-            config=self.social.settings,
-            log=LogHistory(),
-            browser=faces.browser,
-            phones=faces.browser.phones,
-            lifecycle=self,
-            problems=lambda: self.storage.env.store.problems,
-        )
+    async def _site(self) -> str:
+        return await self.faces.browser.site()

@@ -21,6 +21,7 @@ import pkn_client
 from pkn_cli import failures
 from pkn_cli.client import ControlClient, path_of
 from pkn_protocol.control import circles, items, news, people, status
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Route, Stream, all_routes
 from tests.support.inside import Inside
 from tests.support.sizes import sizes
@@ -129,7 +130,7 @@ async def test_every_route_is_served_and_its_reply_fits_the_document(home: Path,
             if route is not circles.NEW_CIRCLE:
                 found_team(values["circle"])
         if "item" in names:
-            page = items.PublishRequest(text=f"Lift {route}", audience=values["circle"], kind="page")
+            page = items.PublishRequest(text=f"Lift {route}", audience=values["circle"], kind=Kind.PAGE)
             values["item"] = pkn.call(items.PUBLISH, page).id
         given = {one.name: values.get(one.name, 1 if one.type == "int" else "lift") for one in needed}
         request = route.request(**given) if route.request else None

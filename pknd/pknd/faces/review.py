@@ -90,15 +90,15 @@ class SharingReview:
             yield ReviewEntry("person", did_key(person), _names(view, [person]))
         for name, members in _circles(view).items():
             yield ReviewEntry("circle", name, f"{name}: {_names(view, members)}")
-        for device in (await services.devices.devices()).devices:
+        for device in (await services.network.devices.devices()).devices:
             if not device.this and device.removed is None:
                 yield ReviewEntry("device", device.id, f"{device.name} {device.id[:8]}".strip())
-        for folder in await services.folders.to_review():
+        for folder in await services.transfer.folders.to_review():
             yield folder
-        for feed in (await services.own_feeds.served()).feeds:
+        for feed in (await services.transfer.own_feeds.served()).feeds:
             text = f"number {feed.number}, with pages for {feed.choice.audience}"
             yield ReviewEntry("feed", str(feed.number), text)
-        for one in (await services.invitations.invitations()).invitations:
+        for one in (await services.network.invitations.invitations()).invitations:
             if one.state is InvitationState.OPEN:
                 guest = (
                     "a new computer of yours"
@@ -106,13 +106,13 @@ class SharingReview:
                     else one.circle or one.petname or "a person"
                 )
                 yield ReviewEntry("invitation", str(one.number), f"number {one.number}, for {guest}")
-        for join in (await services.joins.joins()).joins:
+        for join in (await services.network.joins.joins()).joins:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
         if await self._env.store.read(lambda db: due_remarks(db, view.me, most=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
-        for setting in (await services.config.settings()).settings:
+        for setting in (await services.social.settings.settings()).settings:
             if setting.key in _SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
                 yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")
 

@@ -19,6 +19,7 @@ from pknd.social.people.newer_releases import NewerReleases
 from pknd.social.wiring import SocialWing
 from pknd.storage.store.sources.served_feeds import served_feeds
 from pknd.storage.wiring import StorageWing
+from pknd.transfer.wiring import TransferWing
 
 
 class FacesWing:
@@ -28,12 +29,13 @@ class FacesWing:
         social: SocialWing,
         network: NetworkWing,
         library: LibraryWing,
-        services: Callable[[], Services],
+        transfer: TransferWing,
+        stop: Callable[[], None],
     ) -> None:
         env, config, people, sync = storage.env, storage.config, social.people, network.sync
         self._env, self._config = env, config
-        self.browser = WebInterface(env, config, services)
-        self.review = SharingReview(env, people, services, people.changed.tell)
+        self.browser = WebInterface(env, config, lambda: self.services)
+        self.review = SharingReview(env, people, lambda: self.services, people.changed.tell)
         self.mailboxes = MailboxDesk(env.store, people, network.mailboxes, network.joins)
         self.notifications = Notifications(
             env,
@@ -45,20 +47,21 @@ class FacesWing:
         )
         self.newer_releases = NewerReleases(env.store, config, people)
         self.loops = {"notifications": self.notifications.run}
-        self.report = report = StatusReport(
-            env,
-            config,
-            people,
-            library.identity,
-            social.recovery,
-            sync,
-            network.channel,
-            network.directory,
-            network.clocks,
-            storage.backups,
-            library.meaning,
-            library.sign_offs,
-            network.deliveries,
+        self.report = report = StatusReport(storage, social, network, library)
+        self.services: Services = Services(
+            social,
+            network,
+            library,
+            transfer,
+            report,
+            self.review,
+            self.notifications,
+            self.mailboxes,
+            self.newer_releases,
+            self.browser,
+            self.browser.phones,
+            stop,
+            lambda: env.store.problems,
         )
         report.add_check(library.misread.alerts)
         report.add_check(library.misread.all_alerts, slow=True)
@@ -77,7 +80,7 @@ class FacesWing:
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
         report.add_check(network.discovery.alerts, slow=True)
-        report.add_check(lambda: services().folders.alerts())
+        report.add_check(transfer.folders.alerts)
         report.add_check(network.port_mapper.alerts)
         report.add_check(self.newer_releases.alerts)
 

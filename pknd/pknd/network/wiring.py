@@ -51,6 +51,7 @@ from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import Taken
 from pknd.network.sync.service import Sync
+from pknd.social.circles.roles import Roles
 from pknd.social.circles.service import NamedCircles
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
@@ -189,6 +190,7 @@ class NetworkWing:
         self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes.flush)
         sync.received.add(self._received)
         people.changed.add(self._people_changed)
+        social.roles = Roles(env, people, social.circles)
         storage.config_changed.add(self._config_changed)
         self.loops: dict[str, Loop] = {
             "sync": self.sync.run,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pknd.social.circles.roles import Roles
 from pknd.social.circles.service import NamedCircles
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
@@ -28,6 +29,7 @@ async def open_social(storage: StorageWing) -> SocialWing:
 class SocialWing:
     circles: NamedCircles
     """Made by the network wing, because its commands talk to peers."""
+    roles: Roles
 
     def __init__(self, storage: StorageWing) -> None:
         env, config = storage.env, storage.config

@@ -43,6 +43,7 @@ from pkn_protocol.control import (
     work,
 )
 from pkn_protocol.control.items import EditRequest, ItemDetail
+from pknd.base.log import LogHistory
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
@@ -86,9 +87,9 @@ def _daemon(router: Router, to: Services) -> None:
 
     async def recovery_words(asked: status.RecoveryWordsRequest) -> status.RecoveryWords:
         if asked.confirm:
-            await to.identity.remove_author_secret()
+            await to.library.identity.remove_author_secret()
             return status.RecoveryWords(None, True)
-        return status.RecoveryWords(await to.identity.recovery_words(), False)
+        return status.RecoveryWords(await to.library.identity.recovery_words(), False)
 
     async def open_browser() -> status.BrowserAddress:
         return status.BrowserAddress(await to.browser.open())
@@ -105,20 +106,20 @@ def _daemon(router: Router, to: Services) -> None:
 
     async def shut_down() -> status.Stopping:
         try:
-            return status.Stopping(True, os.getpid(), await to.deliveries.at_parting())
+            return status.Stopping(True, os.getpid(), await to.network.deliveries.at_parting())
         finally:
-            to.lifecycle.stop()
+            to.stop()
 
     bind = router.bind
     bind(status.STATUS, to.status.status)
     bind(status.ALERTS, alerts)
-    bind(status.IDENTITY, to.identity.identity)
+    bind(status.IDENTITY, to.library.identity.identity)
     bind(status.RECOVERY_WORDS, recovery_words)
-    bind(status.LOG, lambda asked: to.log.entries(lines=asked.lines, follow=asked.follow))
-    bind(status.SETTINGS, to.config.settings)
-    bind(status.SETTING, to.config.setting)
-    bind(status.SET_SETTING, lambda key, asked: to.config.set(key, asked.value))
-    bind(status.UNSET_SETTING, to.config.unset)
+    bind(status.LOG, lambda asked: LogHistory().entries(lines=asked.lines, follow=asked.follow))
+    bind(status.SETTINGS, to.social.settings.settings)
+    bind(status.SETTING, to.social.settings.setting)
+    bind(status.SET_SETTING, lambda key, asked: to.social.settings.set(key, asked.value))
+    bind(status.UNSET_SETTING, to.social.settings.unset)
     bind(status.OPEN_BROWSER, open_browser)
     bind(invitations.OPEN_INVITATION, open_invitation)
     bind(status.CLOSE_BROWSER, close_browser)
@@ -134,7 +135,7 @@ def _items(router: Router, to: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
-        detail = await to.items.show(
+        detail = await to.library.items.show(
             ref,
             fetch=asked.fetch,
             timeout_s=_seconds(asked),
@@ -143,7 +144,7 @@ def _items(router: Router, to: Services) -> None:
             page=asked.page,
         )
         bases.note(detail)
-        detail = await to.remarks.quotes.placed(detail)
+        detail = await to.library.remarks.quotes.placed(detail)
         if asked.hidden:
             return detail
         comments = (replace(one, text=without_comments(one.text)) for one in detail.comments)
@@ -153,49 +154,51 @@ def _items(router: Router, to: Services) -> None:
     async def payload(request: web.Request) -> web.StreamResponse:
         ref, wait = await read_arguments(items.PAYLOAD, request)
         first, last = byte_range(request)
-        content = await to.items.payload(ref, timeout_s=_seconds(wait), first=first, last=last, hidden=True)
+        content = await to.library.items.payload(
+            ref, timeout_s=_seconds(wait), first=first, last=last, hidden=True
+        )
         return await send_content(request, content)
 
     def merge(ref: str, wait: items.Wait, asked: pages.MergeRequest) -> Awaitable[pages.Merged]:
-        return to.editing.merge(ref, asked, timeout_s=_seconds(wait))
+        return to.library.editing.merge(ref, asked, timeout_s=_seconds(wait))
 
     def changes(ref: str, asked: pages.Comparison) -> Awaitable[pages.Changes]:
-        return to.editing.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
+        return to.library.editing.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
 
     async def located(writing: Awaitable[_Written]) -> _Written:
         written = await writing
-        return replace(written, undelivered=await to.deliveries.of_record(written.id))
+        return replace(written, undelivered=await to.network.deliveries.of_record(written.id))
 
     def publish(asked: items.PublishRequest) -> Awaitable[items.Published]:
-        return located(to.items.publish(asked))
+        return located(to.library.items.publish(asked))
 
     bind = router.bind
     bind(items.PUBLISH, publish)
     bind(items.ITEM, show)
     router.handle(items.PAYLOAD, payload)
-    bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
-    bind(items.HISTORY, lambda ref, asked: to.items.history(ref, asked.page))
-    bind(items.EDIT, lambda ref, asked: located(to.items.edit(ref, bases.completed(asked))))
+    bind(items.FETCH, lambda ref, wait: to.library.items.fetch(ref, timeout_s=_seconds(wait)))
+    bind(items.HISTORY, lambda ref, asked: to.library.items.history(ref, asked.page))
+    bind(items.EDIT, lambda ref, asked: located(to.library.items.edit(ref, bases.completed(asked))))
     bind(
         items.RETRACT,
-        lambda ref, asked: to.items.retract(
+        lambda ref, asked: to.library.items.retract(
             ref, archive=asked.archive, trash=asked.trash, others=asked.others
         ),
     )
-    bind(work.RETRACT_ALL, to.items.retract_all)
+    bind(work.RETRACT_ALL, to.library.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
-    bind(comments.DECLINE, to.editing.decline)
-    bind(readers.CHANGE_READERS, to.readers.change)
-    bind(pages.CUT, lambda ref, asked: located(to.editing.cut(ref, asked)))
-    bind(shelf.FROM_TEMPLATE, lambda ref, asked: located(to.templates.publish(ref, asked)))
+    bind(comments.DECLINE, to.library.editing.decline)
+    bind(readers.CHANGE_READERS, to.library.readers.change)
+    bind(pages.CUT, lambda ref, asked: located(to.library.editing.cut(ref, asked)))
+    bind(shelf.FROM_TEMPLATE, lambda ref, asked: located(to.library.templates.publish(ref, asked)))
     bind(pages.CHANGES, changes)
-    bind(pages.DROP_HISTORY, to.items.old_versions.drop)
-    bind(comments.COMMENT, to.items.comment)
-    bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.remarks.comment(ref, asked)))
-    bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value, asked.shown))
-    bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
-    bind(remarks.TAG, to.remarks.tag)
-    bind(remarks.SHARE, to.referrals.share)
+    bind(pages.DROP_HISTORY, to.library.items.old_versions.drop)
+    bind(comments.COMMENT, to.library.items.comment)
+    bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.library.remarks.comment(ref, asked)))
+    bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
+    bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
+    bind(remarks.TAG, to.library.remarks.tag)
+    bind(remarks.SHARE, to.library.referrals.share)
 
 
 def _shelf(router: Router, to: Services) -> None:
@@ -203,72 +206,72 @@ def _shelf(router: Router, to: Services) -> None:
         return shelf.ShelvedItems(tuple(await found))
 
     bind = router.bind
-    bind(shelf.PINNED, lambda circle: listed(to.shelf.pinned(circle)))
-    bind(shelf.PIN, lambda ref: to.shelf.pin(ref, wanted=True))
-    bind(shelf.UNPIN, lambda ref: to.shelf.pin(ref, wanted=False))
-    bind(shelf.TEMPLATES, lambda circle: listed(to.shelf.templates(circle)))
-    bind(shelf.SET_TEMPLATE, lambda ref: to.shelf.pin(ref, wanted=True, among=TEMPLATES))
-    bind(shelf.UNSET_TEMPLATE, lambda ref: to.shelf.pin(ref, wanted=False, among=TEMPLATES))
-    bind(shelf.FAVOURITES, lambda: listed(to.shelf.favourites()))
-    bind(shelf.SET_FAVOURITE, lambda ref: to.shelf.star(ref, wanted=True))
-    bind(shelf.UNSET_FAVOURITE, lambda ref: to.shelf.star(ref, wanted=False))
+    bind(shelf.PINNED, lambda circle: listed(to.library.shelf.pinned(circle)))
+    bind(shelf.PIN, lambda ref: to.library.shelf.pin(ref, wanted=True))
+    bind(shelf.UNPIN, lambda ref: to.library.shelf.pin(ref, wanted=False))
+    bind(shelf.TEMPLATES, lambda circle: listed(to.library.shelf.templates(circle)))
+    bind(shelf.SET_TEMPLATE, lambda ref: to.library.shelf.pin(ref, wanted=True, among=TEMPLATES))
+    bind(shelf.UNSET_TEMPLATE, lambda ref: to.library.shelf.pin(ref, wanted=False, among=TEMPLATES))
+    bind(shelf.FAVOURITES, lambda: listed(to.library.shelf.favourites()))
+    bind(shelf.SET_FAVOURITE, lambda ref: to.library.shelf.star(ref, wanted=True))
+    bind(shelf.UNSET_FAVOURITE, lambda ref: to.library.shelf.star(ref, wanted=False))
 
 
 def _signing(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(sign_offs.TO_READ, to.sign_offs.to_read)
-    bind(sign_offs.RECORD, to.sign_offs.record)
-    bind(sign_offs.ASK, to.sign_offs.ask)
-    bind(sign_offs.REMIND, to.sign_offs.remind)
-    bind(sign_offs.END_REQUEST, to.sign_offs.end)
-    bind(sign_offs.TO_SIGN, to.sign_offs.to_sign)
-    bind(sign_offs.NOTE_SHOWN, to.sign_offs.note_shown)
-    bind(sign_offs.SIGN, to.sign_offs.sign)
-    bind(sign_offs.APPROVE, to.sign_offs.approve)
-    bind(sign_offs.CHANGES_SINCE, to.sign_offs.changes)
-    bind(sign_offs.TABLE, to.sign_offs.table)
-    bind(sign_offs.PROOF, to.sign_offs.proof)
+    bind(sign_offs.TO_READ, to.library.sign_offs.to_read)
+    bind(sign_offs.RECORD, to.library.sign_offs.record)
+    bind(sign_offs.ASK, to.library.sign_offs.ask)
+    bind(sign_offs.REMIND, to.library.sign_offs.remind)
+    bind(sign_offs.END_REQUEST, to.library.sign_offs.end)
+    bind(sign_offs.TO_SIGN, to.library.sign_offs.to_sign)
+    bind(sign_offs.NOTE_SHOWN, to.library.sign_offs.note_shown)
+    bind(sign_offs.SIGN, to.library.sign_offs.sign)
+    bind(sign_offs.APPROVE, to.library.sign_offs.approve)
+    bind(sign_offs.CHANGES_SINCE, to.library.sign_offs.changes)
+    bind(sign_offs.TABLE, to.library.sign_offs.table)
+    bind(sign_offs.PROOF, to.library.sign_offs.proof)
 
 
 def _finding(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(collections.TREE, to.collections.tree)
-    bind(collections.MOVE, to.collections.move)
-    bind(summaries.ITEMS, to.items.listed)
-    bind(bookmarks.BOOKMARKS, to.items.bookmarks)
-    bind(drafts.DRAFTS, to.drafts.listed)
-    bind(drafts.DISCARD_DRAFT, to.drafts.discard)
-    bind(items.TAGS, lambda asked: to.items.tags(author=asked.author, limit=asked.limit))
-    bind(query.QUERY, to.query.query)
-    router.bind_any(discovering.WHO, to.discovering.who, whole=False)
-    bind(discovering.RELATED, lambda ref, asked: to.discovering.related(ref, limit=asked.limit))
+    bind(collections.TREE, to.library.collections.tree)
+    bind(collections.MOVE, to.library.collections.move)
+    bind(summaries.ITEMS, to.library.items.listed)
+    bind(bookmarks.BOOKMARKS, to.library.items.bookmarks)
+    bind(drafts.DRAFTS, to.library.drafts.listed)
+    bind(drafts.DISCARD_DRAFT, to.library.drafts.discard)
+    bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
+    bind(query.QUERY, to.library.queries.query)
+    router.bind_any(discovering.WHO, to.library.discovering.who, whole=False)
+    bind(discovering.RELATED, lambda ref, asked: to.library.discovering.related(ref, limit=asked.limit))
     bind(
         news.NEWS,
-        lambda asked: to.news.news(
+        lambda asked: to.library.news.news(
             limit=asked.limit, bundled=asked.bundle, circle=asked.circle, seen=asked.seen
         ),
     )
     bind(
         news.FOLLOW_NEWS,
-        lambda asked: to.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
+        lambda asked: to.library.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
     )
-    bind(news.MARK_SEEN, lambda asked: to.news.seen(asked.upto, asked.circle))
-    bind(news.WATCH, to.news.watch)
-    bind(news.WATCHES, to.news.watches)
-    bind(news.SAVE_WATCH, to.news.save)
-    bind(news.REMOVE_WATCH, to.news.remove)
-    bind(news.BEGIN_WATCHING, to.watching.begin)
-    bind(news.END_WATCHING, to.watching.end)
+    bind(news.MARK_SEEN, lambda asked: to.library.news.seen(asked.upto, asked.circle))
+    bind(news.WATCH, to.library.news.watch)
+    bind(news.WATCHES, to.library.news.watches)
+    bind(news.SAVE_WATCH, to.library.news.save)
+    bind(news.REMOVE_WATCH, to.library.news.remove)
+    bind(news.BEGIN_WATCHING, to.library.watching.begin)
+    bind(news.END_WATCHING, to.library.watching.end)
 
 
 def _transfer(router: Router, to: Services) -> None:
     async def import_paths(
         asked: work.ImportRequest,
     ) -> AsyncGenerator[work.Progress | work.ImportSummary, None]:
-        async with aclosing(to.work.import_paths(asked)) as events:
+        async with aclosing(to.transfer.work.import_paths(asked)) as events:
             async for event in events:
                 if isinstance(event, work.ImportSummary) and not event.dry_run:
-                    groups = await to.deliveries.undelivered()
+                    groups = await to.network.deliveries.undelivered()
                     waiting = tuple(group for group in groups if group.audience in event.by_audience)
                     yield replace(event, undelivered=waiting)
                 else:
@@ -276,72 +279,75 @@ def _transfer(router: Router, to: Services) -> None:
 
     bind = router.bind
     bind(work.IMPORT, import_paths)
-    bind(work.VERIFY, to.work.verify)
-    bind(folders.FOLDERS, to.folders.listed)
-    bind(folders.FOLLOW, to.folders.follow)
-    bind(folders.UNFOLLOW, lambda asked: to.folders.unfollow(asked.path))
-    bind(exporting.EXPORT_MARKDOWN, to.exports.markdown)
-    bind(exporting.EXPORT_SITE, to.exports.site)
-    bind(exporting.EXPORT_BUNDLE, to.exports.bundle)
-    bind(feeds.FEEDS, to.feeds.feeds)
-    bind(feeds.ADD_FEED, to.feeds.add)
-    bind(feeds.FEEDS_AS_OPML, to.feeds.exported)
-    bind(feeds.REFRESH_FEEDS, to.feeds.refresh)
-    bind(feeds.DOWNLOAD, to.feeds.download)
-    bind(feeds.REMOVE_FEED, lambda ref, asked: to.feeds.remove(ref, entries=asked.entries))
-    bind(feeds.EXPORT_FEED, to.own_feeds.export)
-    bind(feeds.SERVED_FEEDS, to.own_feeds.served)
-    bind(feeds.SERVE_FEED, to.own_feeds.serve)
-    bind(feeds.STOP_FEED, lambda ref: to.own_feeds.stop(number_of("a served feed", ref)))
+    bind(work.VERIFY, to.transfer.work.verify)
+    bind(folders.FOLDERS, to.transfer.folders.listed)
+    bind(folders.FOLLOW, to.transfer.folders.follow)
+    bind(folders.UNFOLLOW, lambda asked: to.transfer.folders.unfollow(asked.path))
+    bind(exporting.EXPORT_MARKDOWN, to.transfer.exports.markdown)
+    bind(exporting.EXPORT_SITE, to.transfer.exports.site)
+    bind(exporting.EXPORT_BUNDLE, to.transfer.exports.bundle)
+    bind(feeds.FEEDS, to.transfer.feeds.feeds)
+    bind(feeds.ADD_FEED, to.transfer.feeds.add)
+    bind(feeds.FEEDS_AS_OPML, to.transfer.feeds.exported)
+    bind(feeds.REFRESH_FEEDS, to.transfer.feeds.refresh)
+    bind(feeds.DOWNLOAD, to.transfer.feeds.download)
+    bind(feeds.REMOVE_FEED, lambda ref, asked: to.transfer.feeds.remove(ref, entries=asked.entries))
+    bind(feeds.EXPORT_FEED, to.transfer.own_feeds.export)
+    bind(feeds.SERVED_FEEDS, to.transfer.own_feeds.served)
+    bind(feeds.SERVE_FEED, to.transfer.own_feeds.serve)
+    bind(feeds.STOP_FEED, lambda ref: to.transfer.own_feeds.stop(number_of("a served feed", ref)))
 
 
 def _people(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(people.PEOPLE, to.people.people)
-    bind(people.PERSON, to.people.person)
-    bind(people.READABLE, to.people.readable)
-    bind(readers.MAKE_PRIVATE, to.notebook.make_private)
-    bind(people.TRUST, lambda ref, asked: to.people.trust(ref, petname=asked.petname))
-    bind(people.UNTRUST, to.people.untrust)
-    bind(people.BLOCK, to.people.block)
-    bind(people.UNBLOCK, to.people.unblock)
-    bind(people.VOUCH, lambda ref, asked: to.people.vouch(ref, withdraw=asked.withdraw))
-    bind(circles.CIRCLES, to.circles.circles)
-    bind(circles.CIRCLE, to.circles.circle)
-    bind(circles.NEW_CIRCLE, to.circles.new)
-    bind(circles.ADD_TO_CIRCLE, to.circles.add)
-    bind(circles.REMOVE_FROM_CIRCLE, to.circles.remove)
-    bind(circles.NAME_ADMINS, to.circles.admin)
-    bind(roles.SET_ROLE, to.roles.set_role)
-    bind(circles.END_LINKS, to.circles.unlink)
-    bind(circles.ACCEPT_IN_CIRCLE, to.circles.accept)
-    bind(circles.DELETE_CIRCLE, to.circles.delete)
-    bind(circles.LEAVE_CIRCLE, to.circles.leave)
-    bind(circles.JOIN_CIRCLE, to.circles.join)
-    bind(circles.CONTINUE_CIRCLE, to.circles.continue_)
+    bind(people.PEOPLE, to.social.people.people)
+    bind(people.PERSON, to.social.people.person)
+    bind(people.READABLE, to.social.people.readable)
+    bind(readers.MAKE_PRIVATE, to.library.notebook.make_private)
+    bind(people.TRUST, lambda ref, asked: to.social.people.trust(ref, petname=asked.petname))
+    bind(people.UNTRUST, to.social.people.untrust)
+    bind(people.BLOCK, to.social.people.block)
+    bind(people.UNBLOCK, to.social.people.unblock)
+    bind(people.VOUCH, lambda ref, asked: to.social.people.vouch(ref, withdraw=asked.withdraw))
+    bind(circles.CIRCLES, to.social.circles.circles)
+    bind(circles.CIRCLE, to.social.circles.circle)
+    bind(circles.NEW_CIRCLE, to.social.circles.new)
+    bind(circles.ADD_TO_CIRCLE, to.social.circles.add)
+    bind(circles.REMOVE_FROM_CIRCLE, to.social.circles.remove)
+    bind(circles.NAME_ADMINS, to.social.circles.admin)
+    bind(roles.SET_ROLE, to.social.roles.set_role)
+    bind(circles.END_LINKS, to.social.circles.unlink)
+    bind(circles.ACCEPT_IN_CIRCLE, to.social.circles.accept)
+    bind(circles.DELETE_CIRCLE, to.social.circles.delete)
+    bind(circles.LEAVE_CIRCLE, to.social.circles.leave)
+    bind(circles.JOIN_CIRCLE, to.social.circles.join)
+    bind(circles.CONTINUE_CIRCLE, to.social.circles.continue_)
 
 
 def _network(router: Router, to: Services) -> None:
     bind = router.bind
-    bind(people.PEERS, to.peers.peers)
-    bind(people.PEER, to.peers.peer)
+    bind(people.PEERS, to.network.directory.peers)
+    bind(people.PEER, to.network.directory.peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
-    router.bind_any(people.CONNECT, to.peers.connect, whole=False)
-    bind(devices.DEVICES, to.devices.devices)
-    bind(devices.INVITE_DEVICE, to.device_invitations.invite_device)
-    bind(devices.DUPLICATES, to.duplicates.duplicates)
-    bind(devices.RENAME_DEVICE, lambda ref, asked: to.devices.rename_device(ref, asked.name))
-    bind(device_removal.REMOVE_DEVICE, to.device_removal.remove_device)
-    bind(invitations.INVITATIONS, to.invitations.invitations)
-    bind(invitations.INVITE, to.invitations.invite)
-    bind(invitations.REMOVE_INVITATION, lambda ref: to.invitations.remove(number_of("an invitation", ref)))
-    bind(invitations.JOINS, to.joins.joins)
+    router.bind_any(people.CONNECT, to.network.directory.connect, whole=False)
+    bind(devices.DEVICES, to.network.devices.devices)
+    bind(devices.INVITE_DEVICE, to.network.device_invitations.invite_device)
+    bind(devices.DUPLICATES, to.library.duplicates.duplicates)
+    bind(devices.RENAME_DEVICE, lambda ref, asked: to.network.devices.rename_device(ref, asked.name))
+    bind(device_removal.REMOVE_DEVICE, to.network.device_removal.remove_device)
+    bind(invitations.INVITATIONS, to.network.invitations.invitations)
+    bind(invitations.INVITE, to.network.invitations.invite)
+    bind(
+        invitations.REMOVE_INVITATION,
+        lambda ref: to.network.invitations.remove(number_of("an invitation", ref)),
+    )
+    bind(invitations.JOINS, to.network.joins.joins)
     bind(invitations.JOIN, to.mailboxes.join)
     bind(mailboxes.MAILBOX, to.mailboxes.mailbox)
     bind(mailboxes.USE_MAILBOX, to.mailboxes.use)
     bind(mailboxes.STOP_MAILBOX, to.mailboxes.stop)
     bind(mailboxes.END_MAILBOX, to.mailboxes.end)
-    bind(invitations.GIVE_UP_JOIN, lambda ref: to.joins.give_up(number_of("an invitation", ref)))
+    bind(invitations.GIVE_UP_JOIN, lambda ref: to.network.joins.give_up(number_of("an invitation", ref)))
 
 
 def _seconds(wait: items.Wait | items.ShowOptions) -> float:

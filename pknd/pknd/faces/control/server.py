@@ -93,7 +93,8 @@ def bind(path: Path) -> ControlListener:
 
 def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
     application = web.Application(
-        middlewares=[own_user_only, errors_as_json, opening_results(services.copies)], client_max_size=0
+        middlewares=[own_user_only, errors_as_json, opening_results(services.library.copies)],
+        client_max_size=0,
     )
     application.on_response_prepare.append(partial(_add_headers, services))
     bind_all(Router(application, acts, streams), services)
@@ -106,7 +107,7 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
     response.headers.update(request.app[_LISTENER].proof)
     problems = [in_words(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING)
-    if may_share and (warning := services.old_trust()):
+    if may_share and (warning := services.status.old_trust()):
         problems.append(in_words(warning))
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)

@@ -188,6 +188,8 @@ class Face:
         home: Path,
     ) -> None:
         self.services = services
+        self.social, self.network = services.social, services.network
+        self.library, self.transfer = services.library, services.transfer
         self.gate = gate
         self.phones = phones
         self.now = now
@@ -239,13 +241,13 @@ class Face:
             "guest_waits": GUEST_WAITS,
             "marked": signs.marked,
             "hue": signs.hue,
-            "drafted": services.drafts.items,
-            "circle_names": services.collections.circle_names,
+            "drafted": services.library.drafts.items,
+            "circle_names": services.library.collections.circle_names,
             "notifications": services.notifications,
             "left_teams": self.left_teams,
             "may_remark": lambda item: not item.moved_to and item.audience not in self.left_teams(),
             "only_in_teams": self.only_in_teams,
-            "old_trust": services.old_trust,
+            "old_trust": services.status.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
         }
 
@@ -263,22 +265,22 @@ class Face:
 
     def left_teams(self) -> list[str]:
         """Name the teams and sections that the user is out of, as their pages do."""
-        view = self.services.people.view
+        view = self.social.people.view
         return [audience_label(view, one) for one in view.left]
 
     def only_in_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
-        view = self.services.people.view
+        view = self.social.people.view
         return bool(view.circles) and not view.trusted
 
     async def near(self) -> Near:
         """The people known here, with the number of their items."""
-        return Near((await self.services.people.people()).people)
+        return Near((await self.social.people.people()).people)
 
     async def speakers(self, *, within_ms: int = 0) -> Near:
         """The same without these numbers, as they are now or were a moment ago."""
         if self._near is None or self.now() - self._near[0] > within_ms:
-            self._near = self.now(), Near((await self.services.people.people(counted=False)).people)
+            self._near = self.now(), Near((await self.social.people.people(counted=False)).people)
         return self._near[1]
 
     async def speakers_of(self, item: ItemDetail) -> Near:
@@ -291,7 +293,7 @@ class Face:
 
     async def circles(self, *, counted: bool = False) -> list[Circle]:
         """List the circles that the user is in. Counting their items reads an index of all."""
-        return [one for one in (await self.services.circles.circles(counted=counted)).circles if one.joined]
+        return [one for one in (await self.social.circles.circles(counted=counted)).circles if one.joined]
 
     async def writable_circles(self) -> list[Circle]:
         """List the circles to which the user can add items."""

@@ -91,7 +91,7 @@ class WebInterface:
         await asyncio.to_thread(face.prepare)
         known = await self._env.store.read(WEB_PORT.get)
         app = application(face, self._acts)
-        app[NEXT_HOME] = next_home = NextHome(self._env, face.services.lifecycle.stop)
+        app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
         runner, face.port = await listen(app, HOST, (known or PAGE_PORT, 0))
         self._runner, self._face = runner, face

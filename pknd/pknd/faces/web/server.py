@@ -134,7 +134,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
         sidebar.with_sidebar,
         _errors_as_views,
         inbox.counted,
-        opening_results(face.services.copies),
+        opening_results(face.library.copies),
     ]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
     made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)

@@ -107,8 +107,8 @@ class ScriptedServices:
             pid=4,
         )
 
-    def stop(self) -> None:
-        self._script.stopped.set()
+    def old_trust(self) -> None:
+        return None
 
     async def publish(self, request: PublishRequest) -> Published:
         self._script.asked.append(request)
@@ -222,52 +222,16 @@ def script() -> Script:
 @pytest.fixture
 def services(script: Script, home: Home) -> Services:
     every = cast(Any, ScriptedServices(script))
-    return Services(
-        review=every,
-        status=every,
-        identity=every,
-        collections=every,
-        shelf=every,
-        templates=every,
-        referrals=every,
-        notebook=every,
-        mailboxes=every,
-        deliveries=cast(Any, AllDelivered()),
-        live=every,
-        copies=cast(Any, NoCopies()),
-        drafts=every,
-        items=every,
-        editing=every,
-        readers=every,
-        remarks=every,
-        sign_offs=every,
-        work=every,
-        folders=every,
-        exports=every,
-        query=every,
-        discovering=every,
-        news=every,
-        newer_releases=every,
-        notifications=every,
-        watching=every,
-        feeds=every,
-        own_feeds=every,
-        people=every,
-        roles=every,
-        circles=every,
-        devices=every,
-        device_removal=every,
-        device_invitations=every,
-        duplicates=every,
-        invitations=every,
-        joins=every,
-        peers=every,
-        config=cast(Any, ConfigFile(home.config, {})),
-        log=log.LogHistory(),
-        browser=every,
-        phones=every,
-        lifecycle=every,
-    )
+
+    class Wing:
+        deliveries, settings, copies = AllDelivered(), ConfigFile(home.config, {}), NoCopies()
+
+        def __getattr__(self, name: str) -> object:
+            return every
+
+    given: dict[str, Any] = dict.fromkeys(("social", "network", "library", "transfer"), Wing())
+    given |= dict.fromkeys(("status", "review", "notifications", "mailboxes", "newer_releases"), every)
+    return Services(**given, browser=every, phones=every, stop=script.stopped.set, problems=tuple)
 
 
 @pytest.fixture

@@ -133,7 +133,7 @@ async def test_drafts_outlast_a_restore_and_a_new_role_until_they_end(tmp_path: 
             await submit(browser, form, text=f"{TEXT}\nPike\n", later="1")
             _, form = await browser.get("/write")
             await submit(browser, form, ("carp.png", photo("PNG")), title="Carp", to="private", later="1")
-        await ada.daemon._services().roles.set_role(CIRCLE, RoleRequest("Ben", "reader", yes=True))
+        await ada.daemon.social.roles.set_role(CIRCLE, RoleRequest("Ben", "reader", yes=True))
         await settle()
         await back_up(ben)
         await ben.stop()

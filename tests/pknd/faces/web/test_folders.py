@@ -224,7 +224,7 @@ async def test_an_admin_erases_a_folder_and_a_reader_changes_none(tmp_path: Path
         assert "Only an admin" in (await his.send(address, sure="yes", shown=shown))[1]
         await change(ben, leave, "Leave", "Holidays")
         await settle()
-        await ann.daemon._services().roles.set_role("aero", RoleRequest("Ben", "reader", yes=True))
+        await ann.daemon.social.roles.set_role("aero", RoleRequest("Ben", "reader", yes=True))
         await settle()
         for act in ("new", "trash", "restore"):
             assert (await his.send(f"/folder/{act}?{HR}", name="Mine", key=key))[0] == 403

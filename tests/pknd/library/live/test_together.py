@@ -167,7 +167,7 @@ async def test_only_present_writers_take_part_and_erasure_takes_the_draft(tmp_pa
                 await settle()
                 # Cleo's daemon goes on as if nothing had happened.
                 tree, session = reader.tab.room.session.tree, reader.tab.room.session
-                await ada.daemon._services().roles.set_role(CIRCLE, RoleRequest("Cleo", "reader", yes=True))
+                await ada.daemon.social.roles.set_role(CIRCLE, RoleRequest("Cleo", "reader", yes=True))
                 await ada.daemon.social.circles.remove(CIRCLE, CircleRequest(people=("Dan",)))
                 await settle()
                 assert (reader.last["ended"]["reason"], leaver.last["ended"]["reason"]) == ("reader", "left")

@@ -134,7 +134,7 @@ def routes() -> list[web.RouteDef]:
 @web.middleware
 async def with_sidebar(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Fill in the sidebar after the handler, so that only whole views pay for it."""
-    request[STAMP] = request.app[FACE].services.collections.stamp()
+    request[STAMP] = request.app[FACE].library.collections.stamp()
     request[REVISION] = request.app[FACE].revision()
     response = await handler(request)
     body = response.body if isinstance(response, web.Response) and SHOWN in request else None
@@ -150,7 +150,7 @@ async def _first(request: web.Request) -> str:
     if tree is not None and is_read(request):
         _open_in(request).branch = [(tree.root, one.path) for one in tree.levels]
     if (read := context.get(_READ.get(template, ""))) is not None and is_read(request):
-        await request.app[FACE].services.shelf.note_view(read.item)
+        await request.app[FACE].library.shelf.note_view(read.item)
     item = context.get("item")
     if item is not None:
         is_listed = not (item.attached_to or item.trashed)
@@ -163,14 +163,14 @@ async def _again(request: web.Request) -> web.StreamResponse:
     face, query, tree, item = request.app[FACE], request.query, None, None
     if query.get("stamp") == str(request[STAMP]):
         return web.Response(status=204)
-    collections = face.services.collections
+    collections = face.library.collections
     # The page or its team may be gone.
     with suppress(DomainError, ValueError):
         branch = None
         if "item" in query:
             item = Row(query["item"], "", "", "", TOP, False)
             branch = await collections.branch_of(item.key, limit=SIDEBAR_ROWS)
-            for one in await face.services.shelf.shown([parse_cid(item.key)] if "listed" in query else []):
+            for one in await face.library.shelf.shown([parse_cid(item.key)] if "listed" in query else []):
                 item = Row(one.id, one.title or "Untitled", one.kind, f"/items/{one.id}", TOP, True)
         elif "path" in query:
             wanted = TreeRequest(query.get("circle"), query.get("author"), query["path"], limit=SIDEBAR_ROWS)
@@ -182,23 +182,23 @@ async def _again(request: web.Request) -> web.StreamResponse:
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
-        return str(request.app[FACE].services.collections.stamp())
+        return str(request.app[FACE].library.collections.stamp())
 
     return await send_changes(request, current)
 
 
 async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item: Row | None) -> str:
     face, opened = request.app[FACE], _open_in(request)
-    teams = face.services.collections.teams()
+    teams = face.library.collections.teams()
     levels = {} if tree is None else {(tree.root, one.path): one for one in tree.levels}
     first = [(Root(one.name), TOP) for one in teams[:1]]
     branch = list(levels) or (first if opened.branch is None else opened.branch)
     favourites: list[Shelved] = []
     copies = None
     try:
-        if any(face.services.people.view.colleagues.values()):
-            copies = await face.services.deliveries.stage_in_teams()
-        favourites = await face.services.shelf.favourites()
+        if any(face.social.people.view.colleagues.values()):
+            copies = await face.network.deliveries.stage_in_teams()
+        favourites = await face.library.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
     except Exception as error:
         # The view itself may be the one that says how to repair the store.
@@ -243,13 +243,13 @@ async def _unfold(request: web.Request) -> web.StreamResponse:
 
 async def _levels(request: web.Request, places: list[_Place]) -> dict[_Place, Level]:
     wanted = [TreeRequest(root.circle, root.author, path, limit=SIDEBAR_ROWS) for root, path in places]
-    found = await request.app[FACE].services.collections.levels(wanted) if wanted else []
+    found = await request.app[FACE].library.collections.levels(wanted) if wanted else []
     return {place: level for place, level in zip(places, found, strict=True) if level is not None}
 
 
 def _online(face: Face) -> dict[str, int]:
-    view = face.services.people.view
-    people = face.services.people.online() - {view.me}
+    view = face.social.people.view
+    people = face.social.people.online() - {view.me}
     colleagues = sum(any(one in members for members in view.colleagues.values()) for one in people)
     return {"colleagues": colleagues, "others": len(people) - colleagues}
 

@@ -89,7 +89,7 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
     Raises:
         DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
     """
-    collections, path = face.services.collections, typed_path(typed)
+    collections, path = face.library.collections, typed_path(typed)
     if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
         return typed
     found = TOP
@@ -110,7 +110,7 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
 
 
 def _check_is_no_section(face: Face, team: str, name: str) -> None:
-    sections = next((one.sections for one in face.services.collections.teams() if one.name == team), ())
+    sections = next((one.sections for one in face.library.collections.teams() if one.name == team), ())
     if name.casefold() in map(str.casefold, sections):
         raise DomainError(
             ErrorCode.CONFLICT,
@@ -120,5 +120,5 @@ def _check_is_no_section(face: Face, team: str, name: str) -> None:
 
 
 async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:
-    branch = await face.services.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
+    branch = await face.library.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
     return None if branch is None else TreeView(branch, near)

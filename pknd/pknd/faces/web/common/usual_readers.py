@@ -13,9 +13,9 @@ from pknd.social.trust.own_circles import PRIVATE
 async def usual_readers(request: web.Request, asked: str = "") -> str:
     """Choose the readers by `asked` from the address, else by the tree that this browser showed last."""
     face = request.app[FACE]
-    teams = face.services.collections.teams()
+    teams = face.library.collections.teams()
     names = {name: name not in one.read_only for one in teams for name in (one.name, *one.sections)}
-    default = await face.services.config.setting("default_audience")
+    default = await face.social.settings.setting("default_audience")
     is_chosen = default.source is not SettingSource.DEFAULT
     opened = request.app[OPEN].get(request[COOKIE])
     shown = opened.branch[0][0] if opened is not None and opened.branch else None

@@ -31,15 +31,15 @@ def routes() -> list[web.RouteDef]:
 async def _templates(request: web.Request) -> web.StreamResponse:
     face, circle = request.app[FACE], request.query.get("circle", "")
     wanted = TreeRequest(circle, None, request.query.get("path", TOP), limit=TreeView.rows)
-    tree = TreeView(await face.services.collections.branch(wanted), await face.speakers())
-    found = await face.services.shelf.templates(tree.name)
+    tree = TreeView(await face.library.collections.branch(wanted), await face.speakers())
+    found = await face.library.shelf.templates(tree.name)
     return face.render(request, "templates.html", tree=tree, templates=found)
 
 
 async def _open(request: web.Request) -> web.StreamResponse:
     """Open the editor with an item's text. With `to` it is a template, which goes into `folder` there."""
     face, query = request.app[FACE], request.query
-    origin = await face.services.templates.origin(request.match_info["item"])
+    origin = await face.library.templates.origin(request.match_info["item"])
     context = await _context(face, origin)
     values = BLANK | {"text": origin.text or "", "to": context["offered"][0]}
     values["origin"] = await start_of(face, origin) if origin.in_circle else ""
@@ -48,7 +48,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
     wanted = FromTemplateRequest(None, team, query.get("folder"))
     if "to" not in query:
         wanted = FromTemplateRequest(f"Copy of {origin.title}", team, origin.folder)
-    if circles and (draft := await face.services.templates.draft(origin, wanted)):
+    if circles and (draft := await face.library.templates.draft(origin, wanted)):
         # It is the team's new page. A cutting would be offered as a change to its origin.
         values |= {
             "title": draft.title or "",
@@ -64,13 +64,13 @@ async def _open(request: web.Request) -> web.StreamResponse:
 
 async def _cut(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
-    origin = await face.services.items.show(ref, fetch=False, timeout_s=0, related=False)
+    origin = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     context = await _context(face, origin)
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         audience = sheet.values["to"] or context["offered"][0]
         wanted = CutRequest(text=await sheet.attach(audience), title=sheet.title or None, audience=audience)
-        published = await face.services.editing.cut(ref, wanted)
+        published = await face.library.editing.cut(ref, wanted)
         return f"/items/{published.item}", published.warnings
 
     return await submitted(request, save, "copy.html", **context)
@@ -81,7 +81,7 @@ async def _context(face: Face, origin: ItemDetail) -> dict[str, Any]:
     near, circles = await face.speakers(), await face.writable_circles()
     offered = [PRIVATE]
     if origin.audience == PUBLIC:
-        default = (await face.services.config.setting("default_audience")).value
+        default = (await face.social.settings.setting("default_audience")).value
         offered = [default, PRIVATE, TRUSTED, PUBLIC, *(one.name for one in circles)]
     elif origin.trust is Trust.SELF and origin.audience == TRUSTED:
         offered = [TRUSTED, PRIVATE]

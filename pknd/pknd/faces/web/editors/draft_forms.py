@@ -83,7 +83,7 @@ async def start_of(face: Face, item: ItemDetail) -> str:
     """Describe the shown text of an item for a hidden field."""
     content = Content(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
-    return base_text(await face.services.drafts.base_of(parse_cid(item.item), versions, content))
+    return base_text(await face.library.drafts.base_of(parse_cid(item.item), versions, content))
 
 
 async def opened(
@@ -94,7 +94,7 @@ async def opened(
     `item` has the text that it changes, and `place` is then the last part of its address.
     """
     face, asked = request.app[FACE], request.query.get("draft")
-    drafts, fresh = face.services.drafts, face.random_bytes(8).hex()
+    drafts, fresh = face.library.drafts, face.random_bytes(8).hex()
     place = place or str(request.rel_url.without_query_params("draft"))
     values = {**values, "draft": fresh, "stamp": f"{fresh}.0", "place": place}
     found = await drafts.of(parse_cid(item.item) if item else None)
@@ -134,11 +134,11 @@ async def after_its_page(face: Face, outcome: Outcome) -> tuple[str, list[str]]:
     """End a draft whose page is gone. Return where its writer goes, and what she is told there."""
     if outcome.page is None:
         raise TypeError("only the draft of an item can lose its page")
-    async with face.services.drafts.turn:
-        note = await face.services.drafts.keep_own_words(outcome, outcome.page.state.item)
+    async with face.library.drafts.turn:
+        note = await face.library.drafts.keep_own_words(outcome, outcome.page.state.item)
     fates = {"moved": "was moved to a place that you cannot read", "erased": "was erased"}
     said = f"The page {fates.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
     kept = " Your own words are in this private note." if note else ""
-    if rest := await face.services.drafts.rest_of(outcome.draft):
+    if rest := await face.library.drafts.rest_of(outcome.draft):
         kept += f" Your {'files are' if rest.cause is Cause.FILES else 'text is'} under Drafts."
     return f"/items/{cid_text(note)}" if note else "/drafts", [f"{said} Nothing was published.{kept}"]

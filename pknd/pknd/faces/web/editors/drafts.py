@@ -33,14 +33,14 @@ def routes() -> list[web.RouteDef]:
 
 async def _list(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    found = (await face.services.drafts.listed()).drafts
+    found = (await face.library.drafts.listed()).drafts
     drafts = [(one, happened(one.cause), await changes_in(one)) for one in found]
     return face.render(request, "drafts.html", drafts=drafts)
 
 
 async def _file(request: web.Request) -> web.StreamResponse:
     name = request.query.get("name", "")
-    if (data := await request.app[FACE].services.drafts.file(request.query.get("draft", ""), name)) is None:
+    if (data := await request.app[FACE].library.drafts.file(request.query.get("draft", ""), name)) is None:
         raise web.HTTPNotFound
     headers = {"Content-Disposition": "attachment", "Content-Security-Policy": "default-src 'none'; sandbox"}
     return web.Response(body=data, content_type=mimetypes.guess_type(name)[0], headers=headers)
@@ -59,10 +59,10 @@ async def _saved(request: web.Request) -> dict[str, object]:
     An `outdated` tab stops the typing, sends its text once more as `last`, and is told its next `address`.
     """
     face = request.app[FACE]
-    sheet, drafts = Sheet(face, await face.form(request)), face.services.drafts
+    sheet, drafts = Sheet(face, await face.form(request)), face.library.drafts
     values, form = sheet.values, sheet.form
     # Two homes may use one port in turn.
-    if not values.get("home", "").startswith(did_key(face.services.people.view.me)):
+    if not values.get("home", "").startswith(did_key(face.social.people.view.me)):
         return {"message": "Another person's pkn answers at this address."}
     if (time := values.get("time", "")[:16]).isdecimal():
         form = replace(form, draft=replace(form.draft, time=min(int(time), face.now())))
@@ -101,7 +101,7 @@ async def _discard(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     sheet = Sheet(face, await face.form(request))
     form = sheet.form if "text" in sheet.fields else None
-    draft = await face.services.drafts.discard(sheet.values["draft"], form)
+    draft = await face.library.drafts.discard(sheet.values["draft"], form)
     said, address = ["The draft is discarded."], "/drafts"
     if draft.shared and "undone" not in sheet.values:
         said.append(

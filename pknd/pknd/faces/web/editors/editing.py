@@ -51,7 +51,7 @@ def routes() -> list[web.RouteDef]:
 
 async def editable(face: Face, ref: str) -> ItemDetail:
     """Fetch an item with its whole text, as its editor needs it."""
-    item = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
+    item = await face.library.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
     if item.text is None or item.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
     if item.editing == NOT_AT_ALL:
@@ -62,14 +62,14 @@ async def editable(face: Face, ref: str) -> ItemDetail:
 async def _open(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     item = await editable(face, request.match_info["item"])
-    if item.reader or (item.editing == BY_SUGGESTION and item.item in face.services.drafts.items):
+    if item.reader or (item.editing == BY_SUGGESTION and item.item in face.library.drafts.items):
         return go_to(str(request.rel_url.with_path(f"/items/{item.item}/suggest", keep_query=True)))
     if item.editing == BY_SUGGESTION:
         raise refusal(item.kind, item.item, in_circle=item.in_circle)
     current, place, origin = item, "edit", ""
     if item.id not in item.heads:
         # The old text takes the place of the current one.
-        current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
+        current = await face.library.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
         origin = await start_of(face, replace(item, shown=(item.id,)))
         item, place = replace(item, shown=current.shown), item.id
     context = await opened(request, {**values_of(item), "origin": origin}, current, place)
@@ -90,7 +90,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
 
     async def publish(sheet: Sheet) -> tuple[str, Sequence[str]]:
         await check_outcome(face, item, outcome)
-        draft, point, live = outcome.draft, point_of(sheet.form.draft), face.services.live
+        draft, point, live = outcome.draft, point_of(sheet.form.draft), face.library.live
         if point.key and sheet.values["head"]:
             try:
                 change = await change_in(sheet, item)
@@ -104,7 +104,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
         change, point = await change_in(sheet, item), point_of(draft)
         if point.has_company and draft.base is not None:
             return _left(await live.publish_apart(ref, draft.base, point, change))
-        return _left(await face.services.items.edit(ref, change))
+        return _left(await face.library.items.edit(ref, change))
 
     context = await _edit_context(face, item)
     # The user may have become a reader while typing. The refused text comes back as a suggestion.
@@ -119,7 +119,7 @@ def _left(published: Published) -> tuple[str, Sequence[str]]:
 async def edited_in(request: web.Request) -> tuple[str, ItemDetail, Outcome] | web.StreamResponse:
     """Find the item that a sent form changes by now, with its reference. Answer the form if it is gone."""
     face, ref = request.app[FACE], request.match_info["item"]
-    sheet, drafts = Sheet(face, await face.form(request)), face.services.drafts
+    sheet, drafts = Sheet(face, await face.form(request)), face.library.drafts
     outcome = await drafts.check(sheet.form)
     if sheet.values["in_team"] or (outcome.page and outcome.page.state.ended):
         outcome = await drafts.settled(sheet.form) if outcome.fate is Fate.WAITS else outcome
@@ -134,7 +134,7 @@ async def edited_in(request: web.Request) -> tuple[str, ItemDetail, Outcome] | w
     if outcome.fate is Fate.MERGED and outcome.draft.base is not None:
         ref = cid_text(outcome.draft.base.item)
     try:
-        return ref, await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS), outcome
+        return ref, await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS), outcome
     except DomainError as error:
         if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
             raise
@@ -190,7 +190,7 @@ async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
     context = await context_of(face, item)
     # An earlier version replaces the text, so it cannot be a part of the shared draft.
     may_share = context["has_visual"] and item.in_circle and item.id in item.heads
-    return context | {"is_shared": may_share and await face.services.live.is_shared(item.item)}
+    return context | {"is_shared": may_share and await face.library.live.is_shared(item.item)}
 
 
 def may_tick(item: ItemDetail) -> bool:
@@ -223,7 +223,7 @@ async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
     """Keep the wording that a button names, and return warnings."""
     name, _, kept = choice.partition(".")
     # The buttons name the places of the text without the user's hidden comments.
-    shared = (await face.services.items.show(ref, fetch=False, timeout_s=0)).for_editor()
+    shared = (await face.library.items.show(ref, fetch=False, timeout_s=0)).for_editor()
 
     def chosen(item: ItemDetail) -> str | None:
         if kept not in _CHOICES or item.shown != shared.shown:
@@ -250,7 +250,7 @@ async def _rewrite(
         return []
     title = await asyncio.to_thread(_title_after, item, text)
     change = EditRequest(text=text, title=title, tags=item.tags, shown=item.shown)
-    published = await face.services.items.edit(ref, change)
+    published = await face.library.items.edit(ref, change)
     # Other warnings are about the words of the text, which a click leaves alone.
     return list(published.warnings) if item.source_file or published.kind == "comment" else []
 

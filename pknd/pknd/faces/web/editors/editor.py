@@ -68,7 +68,7 @@ class Sheet:
             DraftFile(one.name, one.size, True): await asyncio.to_thread(one.path.read_bytes)
             for one in self.files
         }
-        outcome = await self._face.services.drafts.save(self.form, [one.name for one in files], files)
+        outcome = await self._face.library.drafts.save(self.form, [one.name for one in files], files)
         self.values |= {"draft": outcome.draft.id, "seen": outcome.draft.stamp}
         if outcome.fate is Fate.MERGED:
             self.take(outcome.draft)
@@ -76,7 +76,7 @@ class Sheet:
     async def receive_files(self) -> None:
         """Gather the files that waited, those of the draft, and the new ones."""
         kept = (str(one).partition("/") for one in self.fields.getall("kept", []))
-        drafts, draft = self._face.services.drafts, self.values["draft"]
+        drafts, draft = self._face.library.drafts, self.values["draft"]
         stored = {name: await drafts.file(draft, name) for key, _, name in kept if key == STORED}
         await asyncio.to_thread(self._receive_files, stored)
 
@@ -116,7 +116,7 @@ class Sheet:
                 audience=PRIVATE if file.name in hidden else audience,
                 widen=bool(self.values["widen"]),
             )
-            self._uploads.append(await self._face.services.items.attaching.upload(wanted, ref))
+            self._uploads.append(await self._face.library.items.attaching.upload(wanted, ref))
             items[file.name] = self._uploads[-1].item
         text = await asyncio.to_thread(with_ids, self.text, items)
         for name, item in items.items():
@@ -174,7 +174,7 @@ async def submitted(
 
 
 async def _published(request: web.Request, sheet: Sheet, save: Save) -> web.StreamResponse:
-    drafts = request.app[FACE].services.drafts
+    drafts = request.app[FACE].library.drafts
     outcome = await drafts.check(sheet.form)
     if outcome.fate is Fate.WAITS:
         raise DomainError(ErrorCode.CONFLICT, _ARRIVING)

@@ -26,7 +26,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _item(request: web.Request) -> ItemDetail:
-    items = request.app[FACE].services.items
+    items = request.app[FACE].library.items
     return await items.show(request.match_info["item"], fetch=False, timeout_s=0, page=1)
 
 
@@ -54,7 +54,7 @@ async def _threads(request: web.Request) -> web.StreamResponse:
         answers=False,
         threads=Threads((), (), (), beside, ()),
         with_links=await CommentLinks.of(face, item),
-        stages=await face.services.deliveries.of_page(item),
+        stages=await face.network.deliveries.of_page(item),
     )
 
 
@@ -78,7 +78,7 @@ async def _quotable(request: web.Request) -> web.StreamResponse:
     fields, item = await face.form(request), await _item(request)
     quote, before, after = (field(fields, name) for name in ("quote", "before", "after"))
     try:
-        await face.services.remarks.quotes.take(
+        await face.library.remarks.quotes.take(
             item.shown, CommentRequest("", quote=quote, before=before, after=after)
         )
     except DomainError as error:

@@ -45,17 +45,17 @@ def routes() -> list[web.RouteDef]:
 async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:
     """Render the text of a form. The lines of `attached` name the files that only the browser has."""
     ref = values.get("item") or values.get("base")
-    item = await face.services.items.show(ref, fetch=False, timeout_s=0) if ref else None
+    item = await face.library.items.show(ref, fetch=False, timeout_s=0) if ref else None
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     is_named = media_type == "text/markdown" and values.get("merged") and NAMED_MARK.search(text)
     marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
     markup = await face.renderer.text(marked, media_type, values.get("title", ""))
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
-    draft = await face.services.items.links.draft(text, to=to, folder=folder, item=ref or "")
+    draft = await face.library.items.links.draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
     warnings: list[str] = []
-    warnings += await face.services.items.mentions.warnings(text, values.get("to", ""), item=ref or "")
+    warnings += await face.library.items.mentions.warnings(text, values.get("to", ""), item=ref or "")
     pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
     pending |= {file.name: file.key for file in files}
 

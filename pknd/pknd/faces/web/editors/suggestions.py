@@ -44,7 +44,7 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         await check_outcome(face, item, outcome)
         change = replace(await change_in(sheet, item), suggest=True, message=sheet.values["message"])
-        sent = await face.services.items.edit(ref, change)
+        sent = await face.library.items.edit(ref, change)
         return f"/items/{sent.item}", sent.warnings
 
     context = await context_of(face, item)
@@ -53,12 +53,12 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
 
 async def _decline(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    declined = await face.services.editing.decline(field(await face.form(request), "suggestion"))
+    declined = await face.library.editing.decline(field(await face.form(request), "suggestion"))
     return go_to(f"/items/{request.match_info['item']}#c-{declined.id}")
 
 
 async def _editors(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     kind = Kind.PAGE if field(await face.form(request), "friends") == "yes" else Kind.NOTE
-    changed = await face.services.items.edit(request.match_info["item"], EditRequest(kind=kind))
+    changed = await face.library.items.edit(request.match_info["item"], EditRequest(kind=kind))
     return go_to(f"/items/{changed.item}")

@@ -88,7 +88,7 @@ async def _writers(request: web.Request) -> web.StreamResponse:
     changed = face.changes.wakeup(Topic.WRITING)
     item = request.match_info["item"]
     try:
-        face.services.live.writing(item)
+        face.library.live.writing(item)
     except ValueError:
         raise web.HTTPNotFound from None
     socket = await _opened(request)
@@ -96,7 +96,7 @@ async def _writers(request: web.Request) -> web.StreamResponse:
     async def tell() -> None:
         sent = None
         while True:
-            if (writers := face.services.live.writing(item)) != sent:
+            if (writers := face.library.live.writing(item)) != sent:
                 await socket.send_json([{"name": w.name, "own": w.own, "hue": hue(w.id)} for w in writers])
                 sent = writers
             await changed.wait()
@@ -114,7 +114,7 @@ async def _attend(request: web.Request) -> web.StreamResponse:
             hello = await asyncio.wait_for(_message(socket), _HELLO_SECONDS)
             face.check_token(request, hello.get("token"))
             name, resumes = str(hello.get("tab")), hello.get("resumes") is True
-            async with face.services.live.attend(request.match_info["item"], name, resumes=resumes) as tab:
+            async with face.library.live.attend(request.match_info["item"], name, resumes=resumes) as tab:
                 await _until_one_ends(_tell(socket, tab), _listen(socket, tab))
         except DomainError as error:
             await socket.send_json({"type": "ended", "reason": "refused", "message": error.message})
@@ -162,7 +162,7 @@ async def _merge(request: web.Request) -> web.StreamResponse:
     if "since" not in fields:
         try:
             versions = field(fields, "base").split()
-            since = (await face.services.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
+            since = (await face.library.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
         except (DomainError, ValueError):
             since = None
     text = await asyncio.to_thread(_merged, since, field(fields, "mine"), field(fields, "theirs"))
@@ -185,13 +185,13 @@ async def _share_file(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     sheet = Sheet(face, await face.form(request))
     try:
-        item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-        if not await face.services.live.is_shared(item.item):
+        item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+        if not await face.library.live.is_shared(item.item):
             raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
         await sheet.receive_files()
         await sheet.attach(item)
         for file in sheet.items.values():
-            await face.services.drafts.note_early_file(parse_cid(file), parse_cid(item.item))
+            await face.library.drafts.note_early_file(parse_cid(file), parse_cid(item.item))
         await sheet.publish_files()
     except (DomainError, OSError) as error:
         await asyncio.to_thread(face.pending.remove, sheet.files)

@@ -45,7 +45,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
 
 async def _folders(request: web.Request) -> web.StreamResponse:
     """List the paths and labels of the folders that a text for some readers can go into."""
-    collections, to = request.app[FACE].services.collections, request.query.get("to", "")
+    collections, to = request.app[FACE].library.collections, request.query.get("to", "")
     wanted = TreeRequest(to if to in collections.circle_names() else None, limit=1)
     tree = await collections.tree(wanted, is_whole=False)
     labels = await collections.folder_labels([(to, folder.path) for folder in tree.folders])
@@ -77,7 +77,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             secret=sheet.values.get("secret") == "yes",
             onward=sheet.values["kind"] == "question" and sheet.values["onward"] == "yes",
         )
-        published = await face.services.items.publish(wanted)
+        published = await face.library.items.publish(wanted)
         said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")
         differs = {"title": said.stated_title != published.title, "kind": said.kind != published.kind}
         overruled = [name for name, is_so in differs.items() if is_so]

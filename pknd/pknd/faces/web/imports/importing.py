@@ -39,14 +39,14 @@ async def _tree(face: Face, circle: str | None, path: str) -> TreeView:
     near = await face.speakers()
     author = None if circle or near.me is None else near.me.id
     wanted = TreeRequest(circle, author, path, limit=TreeView.rows)
-    return TreeView(await face.services.collections.branch(wanted), near)
+    return TreeView(await face.library.collections.branch(wanted), near)
 
 
 async def _target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
     """Find the folder that the address names, and the file that is to get a new version."""
     face, query, item, tree = request.app[FACE], request.query, None, None
     if ref := query.get("item"):
-        item = await face.services.items.show(ref, fetch=False, timeout_s=0, related=False)
+        item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
         tree = await tree_around(face, item, await face.speakers())
     tree = tree or await _tree(face, query.get("circle") or None, query.get("path", TOP))
     if tree.circle and not tree.is_writable:
@@ -85,7 +85,7 @@ async def _receive(request: web.Request) -> web.StreamResponse:
         return go_to(f"/import/{key}")
     # The first folder of an empty tree is the wiki itself.
     if paths == inner and tree.levels[0].children:
-        into = await face.services.work.uploads.landing(inner[0], tree.circle or PRIVATE, tree.folder.path)
+        into = await face.transfer.work.uploads.landing(inner[0], tree.circle or PRIVATE, tree.folder.path)
         wanted = replace(wanted, folder=into[1:] or None)
     uploads.run(key, wanted, request)
     return go_to(f"/import/{key}")
@@ -102,7 +102,7 @@ async def _show(request: web.Request, status: int = 200, refusal: DomainError | 
         await asyncio.wait([upload.work], timeout=_WAIT_SECONDS)
     wanted, item, name = upload.request, None, PurePath(upload.request.paths[0]).name
     if upload.item is not None:
-        item = await face.services.items.show(upload.item, fetch=False, timeout_s=0, related=False)
+        item = await face.library.items.show(upload.item, fetch=False, timeout_s=0, related=False)
     return face.render(
         request,
         "import/upload.html" if item is None else "import/version.html",
@@ -152,11 +152,11 @@ async def _decide(request: web.Request) -> web.StreamResponse:
 
 async def _new_version(request: web.Request, key: str, ref: str) -> web.Response:
     face, uploads = request.app[FACE], request.app[UPLOADS]
-    item = await face.services.items.show(ref, fetch=False, timeout_s=0, related=False)
+    item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     [path] = uploads[key].request.paths
     if _obstacle(item, Path(path).name):
         return await _show(request, 422)
-    published = await face.services.items.edit(ref, EditRequest(path=path, title=item.title, tags=item.tags))
+    published = await face.library.items.edit(ref, EditRequest(path=path, title=item.title, tags=item.tags))
     await uploads.discard(key)
     return face.saved(
         request, f"/items/{quote(published.item)}", ("the new version is saved", *published.warnings)

@@ -78,7 +78,7 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
         # Any site can fill this in. As a quotation its words cannot name readers by front matter.
         note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
         told["typed"] = {"url": query["url"], "title": query.get("title", ""), "note": note}
-    found = await face.services.items.bookmarks(wanted)
+    found = await face.library.items.bookmarks(wanted)
     return face.render(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
 
 
@@ -93,23 +93,23 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
         fetch=not field(fields, "offline"),
         widen=bool(field(fields, "widen")),
     )
-    return {"kept": await face.services.items.publish(wanted)}
+    return {"kept": await face.library.items.publish(wanted)}
 
 
 async def _feeds(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
-    return face.render(request, "feeds.html", feeds=(await face.services.feeds.feeds()).feeds, **told)
+    return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.feeds()).feeds, **told)
 
 
 async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
     tags, file = typed_tags(field(fields, "tags")), fields.get("list")
     if not isinstance(file, web.FileField):
-        return {"added": await face.services.feeds.add(AddFeedRequest(field(fields, "address"), tags=tags))}
+        return {"added": await face.transfer.feeds.add(AddFeedRequest(field(fields, "address"), tags=tags))}
     with TemporaryDirectory(prefix="pkn-upload-") as folder:
         copy = Path(folder, "feeds.opml")
         await asyncio.to_thread(lambda: copy.write_bytes(file.file.read()))
         try:
-            return {"added": await face.services.feeds.add(AddFeedRequest(path=str(copy), tags=tags))}
+            return {"added": await face.transfer.feeds.add(AddFeedRequest(path=str(copy), tags=tags))}
         except DomainError as error:
             raise DomainError(
                 error.code, error.message.replace(str(copy), "this file"), error.hint
@@ -119,17 +119,17 @@ async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
 async def _refresh(face: Face, fields: _Fields) -> dict[str, object]:
     feed = field(fields, "feed")
     return {
-        "refreshed": await _summary(face.services.feeds.refresh(RefreshFeedsRequest((feed,) if feed else ())))
+        "refreshed": await _summary(face.transfer.feeds.refresh(RefreshFeedsRequest((feed,) if feed else ())))
     }
 
 
 async def _remove_feed(face: Face, fields: _Fields) -> dict[str, object]:
-    await face.services.feeds.remove(field(fields, "feed"), entries=bool(field(fields, "entries")))
+    await face.transfer.feeds.remove(field(fields, "feed"), entries=bool(field(fields, "entries")))
     return {}
 
 
 async def _opml(request: web.Request) -> web.Response:
-    listed = await request.app[FACE].services.feeds.exported()
+    listed = await request.app[FACE].transfer.feeds.exported()
     return web.Response(
         text=listed.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
     )
@@ -139,7 +139,7 @@ async def _download(request: web.Request) -> web.Response:
     face = request.app[FACE]
     number = field(await face.form(request), "number")[:_MOST_DIGITS]
     wanted = DownloadRequest(request.match_info["item"], int(number) if number.isdecimal() else 1)
-    return go_to(f"/items/{(await _summary(face.services.feeds.download(wanted))).item}")
+    return go_to(f"/items/{(await _summary(face.transfer.feeds.download(wanted))).item}")
 
 
 async def _folders(request: web.Request, **told: Any) -> web.Response:
@@ -149,7 +149,7 @@ async def _folders(request: web.Request, **told: Any) -> web.Response:
     if len(circles := await _circles(face)) == 1:
         told["preselected"] = circles[0]
     return face.render(
-        request, "folders.html", folders=(await face.services.folders.listed()).folders, **told
+        request, "folders.html", folders=(await face.transfer.folders.listed()).folders, **told
     )
 
 
@@ -169,7 +169,7 @@ async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
         pages=await _is_for_circle(face, fields) if known is None else known.pages,
         folder=field(fields, "into") or None,
     )
-    return {"plan": await _summary(face.services.work.import_paths(wanted)), "planned": wanted}
+    return {"plan": await _summary(face.transfer.work.import_paths(wanted)), "planned": wanted}
 
 
 async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
@@ -184,11 +184,11 @@ async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
         folder_names={"yes": True, "no": False}.get(field(fields, "names")),
         continues=field(fields, "continue") == "yes",
     )
-    return {"followed": await _summary(face.services.folders.follow(wanted))}
+    return {"followed": await _summary(face.transfer.folders.follow(wanted))}
 
 
 async def _unfollow(face: Face, fields: _Fields) -> dict[str, object]:
-    await face.services.folders.unfollow(field(fields, "folder"))
+    await face.transfer.folders.unfollow(field(fields, "folder"))
     return {}
 
 
@@ -204,11 +204,11 @@ def _folder(fields: _Fields) -> str:
 
 
 async def _followed(face: Face, path: str) -> FollowedFolder | None:
-    return next((one for one in (await face.services.folders.listed()).folders if one.path == path), None)
+    return next((one for one in (await face.transfer.folders.listed()).folders if one.path == path), None)
 
 
 async def _is_for_circle(face: Face, fields: _Fields) -> bool:
-    to = field(fields, "to") or (await face.services.config.setting("default_audience")).value
+    to = field(fields, "to") or (await face.social.settings.setting("default_audience")).value
     return to not in _AUDIENCES
 
 
@@ -219,7 +219,7 @@ async def _circles(face: Face) -> list[str]:
 async def _audiences(request: web.Request) -> dict[str, object]:
     face = request.app[FACE]
     usual, first = (
-        (await face.services.config.setting("default_audience")).value,
+        (await face.social.settings.setting("default_audience")).value,
         await usual_readers(request),
     )
     return {

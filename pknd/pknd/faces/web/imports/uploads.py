@@ -107,7 +107,7 @@ class Uploads:
         if upload.work is not None:
             upload.work.cancel()
             await asyncio.wait([upload.work], timeout=CLOSE_SECONDS)
-        await self._face.services.work.uploads.remove(upload.folder)
+        await self._face.transfer.work.uploads.remove(upload.folder)
 
     async def close(self) -> None:
         for key in list(self._held):
@@ -115,7 +115,7 @@ class Uploads:
         await self._tasks.stop(patience=CLOSE_SECONDS)
 
     async def _import(self, upload: Upload, request: web.Request) -> None:
-        work, wanted = self._face.services.work, upload.request
+        work, wanted = self._face.transfer.work, upload.request
         try:
             async with aclosing(work.import_paths(wanted)) as steps:
                 async for step in steps:
@@ -133,7 +133,7 @@ class Uploads:
 
     async def _show_name(self, circle: str | None, path: str) -> None:
         """Title a folder by its name, if it has taken the title of its front page."""
-        collections, name = self._face.services.collections, path.rpartition("/")[2]
+        collections, name = self._face.library.collections, path.rpartition("/")[2]
         [folder] = await collections.levels([TreeRequest(circle, folder=path, limit=1)])
         if folder and folder.children and folder.label != readable_name(name):
             titling = MoveRequest(folder=path, circle=circle, title=readable_name(name), mine=circle is None)
@@ -167,7 +167,7 @@ async def receive(request: web.Request) -> tuple[Path, list[Path]]:
     Raises:
         DomainError: the form is not this browser's, is damaged or empty, or does not fit.
     """
-    folders = request.app[FACE].services.work.uploads
+    folders = request.app[FACE].transfer.work.uploads
     folder = await asyncio.to_thread(folders.new_folder)
     try:
         try:
@@ -213,7 +213,7 @@ async def _receive(request: web.Request, folder: Path) -> None:
                     raise _too_much(amounts.size(MOST_BYTES))
                 if size > checked:
                     checked = size + _CHECKED_BYTES
-                    await asyncio.to_thread(face.services.work.uploads.check_room, _CHECKED_BYTES)
+                    await asyncio.to_thread(face.transfer.work.uploads.check_room, _CHECKED_BYTES)
                 await asyncio.to_thread(file.write, chunk)
         finally:
             await asyncio.to_thread(file.close)

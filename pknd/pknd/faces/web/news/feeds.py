@@ -21,7 +21,7 @@ def routes() -> list[web.RouteDef]:
 async def _feed(request: web.Request) -> web.StreamResponse:
     known = request.headers.get("If-None-Match", "").strip('W/"')
     try:
-        mark, text = await request.app[FACE].services.own_feeds.read(_secret(request), known)
+        mark, text = await request.app[FACE].transfer.own_feeds.read(_secret(request), known)
     except DomainError as error:
         raise web.HTTPNotFound from error
     headers = {"ETag": f'"{mark}"', "Cache-Control": "private, no-cache"}
@@ -33,7 +33,7 @@ async def _feed(request: web.Request) -> web.StreamResponse:
 async def _content(request: web.Request) -> web.StreamResponse:
     first, last = byte_range(request)
     try:
-        content = await request.app[FACE].services.own_feeds.content(
+        content = await request.app[FACE].transfer.own_feeds.content(
             _secret(request), request.match_info["item"], first=first, last=last
         )
     except DomainError as error:

@@ -38,16 +38,16 @@ async def _home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
     on_phone = ON_PHONE in request.app
-    if not on_phone and await services.identity.awaits_name():
+    if not on_phone and await services.library.identity.awaits_name():
         return go_to("/welcome")
     news, mine, questions, watches = await asyncio.gather(
-        services.news.news(limit=_NEWS_LINES, bundled=True),
-        services.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
+        services.library.news.news(limit=_NEWS_LINES, bundled=True),
+        services.library.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
-        services.news.watches(with_pages=False),
+        services.library.news.watches(with_pages=False),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
-    near, undelivered = await face.near(), await services.deliveries.undelivered()
+    near, undelivered = await face.near(), await services.network.deliveries.undelivered()
     return face.render(
         request,
         "home.html",
@@ -65,7 +65,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         digest=_digest(news, questions, undelivered),
         undelivered=undelivered,
         circles=await face.circles(counted=True),
-        viewed=await services.shelf.viewed(_LATELY),
+        viewed=await services.library.shelf.viewed(_LATELY),
         mine=mine.items,
         watches=watches.watches,
         notes=sum(one.items for one in near.people),
@@ -88,22 +88,22 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     upto = field(fields, "upto")
     if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.services.news.seen(int(upto))
+    await face.library.news.seen(int(upto))
     return go_to("/inbox" if "inbox" in fields else "/")
 
 
 async def _questions(face: Face) -> list[ItemSummary]:
-    asked = await face.services.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
+    asked = await face.library.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
     return [one for one in asked.items if one.distance][:_QUESTIONS]
 
 
 async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
-    alike = await face.services.discovering.related(question.id, limit=_ALIKE)
+    alike = await face.library.discovering.related(question.id, limit=_ALIKE)
     return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
 
 
 async def _passing(face: Face, question: ItemSummary) -> Passing | None:
-    return (await face.services.items.show(question.item, fetch=False, timeout_s=0)).passing
+    return (await face.library.items.show(question.item, fetch=False, timeout_s=0)).passing
 
 
 def _digest(news: News, questions: Sequence[ItemSummary], undelivered: object) -> str:
@@ -126,7 +126,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def current() -> str:
-        news = await face.services.news.news(limit=_NEWS_LINES, bundled=True)
-        return _digest(news, await _questions(face), await face.services.deliveries.undelivered())
+        news = await face.library.news.news(limit=_NEWS_LINES, bundled=True)
+        return _digest(news, await _questions(face), await face.network.deliveries.undelivered())
 
     return await send_changes(request, current)

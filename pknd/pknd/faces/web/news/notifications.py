@@ -24,7 +24,7 @@ def routes() -> list[web.RouteDef]:
 async def _switch(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
-    await face.services.config.set("notifications", field(fields, "notifications"))
+    await face.social.settings.set("notifications", field(fields, "notifications"))
     return go_to("/machine#notifications")
 
 

@@ -26,21 +26,21 @@ def routes() -> list[web.RouteDef]:
 
 
 async def page_bell(face: Face, item: str) -> Bell:
-    return Bell({"item": item}, *await face.services.watching.of_page(item))
+    return Bell({"item": item}, *await face.library.watching.of_page(item))
 
 
 async def folder_bell(face: Face, root: Root, path: str) -> Bell | None:
     # An address may name other readers than a circle, such as "public".
-    if root.circle is not None and root.circle not in face.services.collections.circle_names():
+    if root.circle is not None and root.circle not in face.library.collections.circle_names():
         return None
     wanted = WatchedRequest(None, path, root.circle, None if root.circle else root.author or "me")
     fields = {"folder": path, "circle": wanted.circle, "author": wanted.author}
-    return Bell(fields, *await face.services.watching.of_folder(wanted))
+    return Bell(fields, *await face.library.watching.of_folder(wanted))
 
 
 async def _list(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    watched = await face.services.watching.listed()
+    watched = await face.library.watching.listed()
     addresses = [
         f"/items/{one.item}" if one.item else Root(one.circle, one.author).address(one.folder)
         for one in watched
@@ -50,7 +50,7 @@ async def _list(request: web.Request) -> web.StreamResponse:
 
 async def _change(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, watching = await face.form(request), face.services.watching
+    fields, watching = await face.form(request), face.library.watching
     wanted = WatchedRequest(*(field(fields, name) or None for name in ("item", "folder", "circle", "author")))
     back, notes = own_address(field(fields, "back")) or "/watched", []
     if field(fields, "wanted") == "yes":

@@ -45,7 +45,7 @@ def routes() -> list[web.RouteDef]:
 
 async def document_of(face: Face, item: ItemDetail) -> Document:
     """Lay out an item that is a document or a table."""
-    items, name, is_own = face.services.items, (item.name or "").lower(), item.trust is Trust.SELF
+    items, name, is_own = face.library.items, (item.name or "").lower(), item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
         table = await asyncio.to_thread(csv_table, item.text, is_whole=item.text_state is TextState.WHOLE)
         return Document(await asyncio.to_thread(_formatted, table, item) if table else None)
@@ -88,7 +88,7 @@ def _with_anchors(markup: str, title: str) -> str:
 
 
 async def _picture(request: web.Request) -> web.StreamResponse:
-    documents, number = request.app[FACE].services.items.documents, request.match_info["number"]
+    documents, number = request.app[FACE].library.items.documents, request.match_info["number"]
     found = await documents.picture(request.match_info["item"], number)
     if found is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "The file has no such picture.")
@@ -100,7 +100,7 @@ async def _picture(request: web.Request) -> web.StreamResponse:
 async def _make_page(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-    made = await face.services.items.documents.from_item(item.id, item.targets)
+    item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+    made = await face.library.items.documents.from_item(item.id, item.targets)
     address = f"/items/{item.item if made.record is None else cid_text(made.record.item_id)}"
     return face.saved(request, address, made.notes)

@@ -49,7 +49,7 @@ async def formatted(
     """Render an item's text. `buttons` are those of tasks and conflicts."""
     if (written := item.text) is None or written.strip() == item.title:
         return Formatted()
-    items, mark = face.services.items, face.task_mark if buttons and may_tick(item) else ""
+    items, mark = face.library.items, face.task_mark if buttons and may_tick(item) else ""
     remark = "" if has_byline else unshown_in(item)
     versions = await _versions(face, item) if mark and item.conflicts else ()
     inputs = (_inputs(item), bool(mark), buttons, remark, versions, item.mentions)
@@ -106,7 +106,7 @@ def _digest(inputs: Hashable) -> bytes:
 async def _has_same_embeds(face: Face, known: Rendering) -> bool:
     for note, digest in known.embedded.items():
         try:
-            if digest != _digest(_inputs(await face.services.items.show(note, fetch=False, timeout_s=0))):
+            if digest != _digest(_inputs(await face.library.items.show(note, fetch=False, timeout_s=0))):
                 return False
         except DomainError:
             return False
@@ -124,7 +124,7 @@ async def formatted_changes(face: Face, before: ItemDetail, after: ItemDetail) -
 
 async def _versions(face: Face, item: ItemDetail) -> tuple[Version, ...]:
     """Read the versions that were merged into a text with conflicts."""
-    shown = [await face.services.items.show_versions([one], timeout_s=0) for one in item.shown]
+    shown = [await face.library.items.show_versions([one], timeout_s=0) for one in item.shown]
     return tuple(
         Version("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
         for one in shown

@@ -52,7 +52,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _complete(request: web.Request) -> web.StreamResponse:
     given = {name: request.query.get(name, "") for name in ("to", "folder", "item")}
-    found = await request.app[FACE].services.items.links.complete(request.query.get("q", ""), **given)
+    found = await request.app[FACE].library.items.links.complete(request.query.get("q", ""), **given)
     return web.json_response(
         [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in found]
     )
@@ -100,7 +100,7 @@ def _missing_picture(picture: re.Match[str]) -> str:
 
 async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tasks: str = "") -> str:
     """Render an item's text as HTML that is not clean yet, and keep that."""
-    text, memo = item.text or "", face.services.items.memo
+    text, memo = item.text or "", face.library.items.memo
     slot = memo.slot(("markup", text, item.title, tasks))
     return await face.renderer.text(text, media_type, item.title, tasks=tasks, slot=slot)
 
@@ -121,7 +121,7 @@ async def with_embeds(
         if left < -_RENDER_SECONDS:
             return None
         try:
-            note = await face.services.items.show(ref, fetch=left > 0, timeout_s=max(left, 0))
+            note = await face.library.items.show(ref, fetch=left > 0, timeout_s=max(left, 0))
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
@@ -155,7 +155,7 @@ class CommentLinks:
 
     @classmethod
     async def of(cls, face: Face, item: ItemDetail) -> CommentLinks:
-        found = await face.services.items.links.in_comments(item)
+        found = await face.library.items.links.in_comments(item)
         links = {
             comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
             for comment, one in found.items()

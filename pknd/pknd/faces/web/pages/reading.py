@@ -53,7 +53,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    items, ref = face.services.items, request.match_info["item"]
+    items, ref = face.library.items, request.match_info["item"]
     page = await _comments_page(request)
     try:
         detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
@@ -77,7 +77,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     has_changed = await note_read(request, detail)
     document = await documents.document_of(face, detail)
     text = document.text or await formatted(face, detail, has_byline=True)
-    digests, stages = _digests(detail), await face.services.deliveries.of_page(detail)
+    digests, stages = _digests(detail), await face.network.deliveries.of_page(detail)
     writers = _writers(face, detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
@@ -93,7 +93,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         has_changed=has_changed and detail.versions > 1 and not (by.own or detail.moved_to),
         readers=await face.readers(detail, near),
         is_tagging="tagging" in request.query,
-        marks=await face.services.shelf.marks(detail.item),
+        marks=await face.library.shelf.marks(detail.item),
         bell=await page_bell(face, detail.item),
         has_old_versions=await items.has_old_versions(detail),
         circles=await face.circles()
@@ -120,23 +120,23 @@ async def _item(request: web.Request) -> web.StreamResponse:
 
 async def _comments_page(request: web.Request) -> int:
     if comment := request.query.get("comment"):
-        return await request.app[FACE].services.items.page_with(request.match_info["item"], comment)
+        return await request.app[FACE].library.items.page_with(request.match_info["item"], comment)
     return asked_page(request)
 
 
 async def _beside(face: Face, item: ItemDetail, ref: str) -> list[Version]:
     """List the current versions that could not be merged into the text."""
     if len(item.heads) > len(item.shown) and ref != item.item:
-        item = await face.services.items.show(item.item, fetch=False, timeout_s=0)
+        item = await face.library.items.show(item.item, fetch=False, timeout_s=0)
     if len(item.heads) < 2 or not (beside := set(item.heads).difference(item.shown)):
         return []
-    return [one for one in (await face.services.items.history(item.item)).versions if one.id in beside]
+    return [one for one in (await face.library.items.history(item.item)).versions if one.id in beside]
 
 
 async def _links(request: web.Request) -> web.StreamResponse:
     """List the pages that link to one."""
     face, page = request.app[FACE], asked_page(request)
-    item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
+    item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
     paging = Paging(page, item.backlink_count)
     return await render_about(request, "linked.html", item, references=item.backlinks, paging=paging)
 
@@ -144,7 +144,7 @@ async def _links(request: web.Request) -> web.StreamResponse:
 async def _similar(request: web.Request) -> web.StreamResponse:
     """List similar pages. The search costs more than the whole view, which asks for `part` afterwards."""
     face, ref = request.app[FACE], request.match_info["item"]
-    item = await face.services.items.show(ref, fetch=False, timeout_s=0, related=True)
+    item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=True)
     if "part" not in request.query:
         return await render_about(request, "linked.html", item, references=item.related, paging=None)
     named = {one.title for one in item.backlinks if not one.stranger}
@@ -154,7 +154,7 @@ async def _similar(request: web.Request) -> web.StreamResponse:
 
 def _writers(face: Face, item: ItemDetail) -> list[Writer]:
     """List the colleagues who have the page open in the editor."""
-    return [] if item.trashed else [one for one in face.services.live.writing(item.item) if not one.own]
+    return [] if item.trashed else [one for one in face.library.live.writing(item.item) if not one.own]
 
 
 def _digests(item: ItemDetail) -> tuple[str, str, str]:
@@ -167,13 +167,13 @@ def _digests(item: ItemDetail) -> tuple[str, str, str]:
 
 
 async def _events(request: web.Request) -> web.StreamResponse:
-    items, ref = request.app[FACE].services.items, request.match_info["item"]
+    items, ref = request.app[FACE].library.items, request.match_info["item"]
     page = asked_page(request)
 
     async def current() -> str:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
         face = request.app[FACE]
-        stages = await face.services.deliveries.of_page(detail)
+        stages = await face.network.deliveries.of_page(detail)
         return digest((_digests(detail), stages, _writers(face, detail)))
 
     return await send_changes(request, current)
@@ -182,7 +182,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
 async def _content(request: web.Request) -> web.StreamResponse:
     """The bytes of a content. What a browser could run is saved instead of shown."""
     first, last = byte_range(request)
-    content = await request.app[FACE].services.items.payload(
+    content = await request.app[FACE].library.items.payload(
         request.match_info["item"],
         timeout_s=_CONTENT_SECONDS,
         first=first,
@@ -196,7 +196,7 @@ async def _content(request: web.Request) -> web.StreamResponse:
 
 async def _small(request: web.Request) -> web.StreamResponse:
     """A small picture for lists, or the cover of a recording."""
-    found = await request.app[FACE].services.items.small_picture(request.match_info["item"])
+    found = await request.app[FACE].library.items.small_picture(request.match_info["item"])
     if found is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")
     return web.Response(

@@ -85,7 +85,7 @@ async def _comment_in_place(face: Face, ref: str, fields: Mapping[str, Any]) -> 
 async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tuple[str, tuple[str, ...]]:
     """Write or change a comment, and return its id with the warnings."""
     if edited := field(fields, "edit"):
-        changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
+        changed = await face.library.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
     else:
         # The form has promised the readers of the item that it names. An item's id is its first version's.
@@ -99,7 +99,7 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             after=field(fields, "after"),
             onward=field(fields, "onward") == "yes",
         )
-        written = await face.services.remarks.comment(ref, request)
+        written = await face.library.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
     # The form has said who reads the comment.
     return name, tuple(one for one in warnings if not NoticeCode.PASSED_ON.marks(one))
@@ -109,7 +109,7 @@ async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     value = field(fields, "value")
     if value not in {"", "1", "2", "3", "4", "5"}:
         raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
-    await face.services.remarks.rate(ref, int(value) if value else None, (ref,))
+    await face.library.remarks.rate(ref, int(value) if value else None, (ref,))
     return "#useful"
 
 
@@ -118,7 +118,7 @@ async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     request = TagRequest(
         add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
     )
-    await face.services.remarks.tag(ref, request)
+    await face.library.remarks.tag(ref, request)
     # The field stays open for the next tag.
     return "#tags" if remove else "?tagging#tags"
 
@@ -129,7 +129,7 @@ async def _share(sent: web.Request) -> web.StreamResponse:
     request = ShareRequest(
         field(fields, "to") or "trusted", field(fields, "note").strip(), field(fields, "onward") == "yes"
     )
-    shared = await face.services.referrals.share(ref, request)
+    shared = await face.library.referrals.share(ref, request)
     if shared.kind == Kind.QUESTION:
         return go_to(f"/items/{ref}")
     # An entry of a feed has become an item of its own.
@@ -146,7 +146,7 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         base=tuple(field(fields, "base").split()),
     )
     try:
-        written = await face.services.remarks.comment(request.match_info["item"], wanted)
+        written = await face.library.remarks.comment(request.match_info["item"], wanted)
     except ReadersChangedError as error:
         if not wanted.text:
             raise
@@ -158,5 +158,5 @@ async def _unconfirmed(request: web.Request) -> web.StreamResponse:
     """List a circle's texts that need a verdict."""
     face, circle = request.app[FACE], request.query.get("circle") or None
     wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
-    found = await face.services.items.listed(wanted)
+    found = await face.library.items.listed(wanted)
     return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())

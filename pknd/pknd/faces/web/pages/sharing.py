@@ -30,7 +30,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+    item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
     near, circles = await face.speakers(), await face.circles()
     people = {one.id: near.called(one) for one in near.people if one.trust is Trust.TRUSTED}
     people = {one.id: near.member(one) for circle in circles for one in circle.members} | people
@@ -78,7 +78,7 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
     typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move", "plan")}
     circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
     wanted = TreeRequest(typed["circle"] or None, folder=typed["path"] or TOP, limit=SIDEBAR_ROWS)
-    tree = TreeView(await face.services.collections.branch(wanted), await face.speakers())
+    tree = TreeView(await face.library.collections.branch(wanted), await face.speakers())
     return face.render(request, "folder_readers.html", tree=tree, circles=circles, typed=typed, **told)
 
 
@@ -95,7 +95,7 @@ async def _change_folder(request: web.Request) -> web.StreamResponse:
         return await _show_folder(request, fields, status=422, trouble=error)
     new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2])
     if not is_done:
-        [there] = await face.services.collections.levels(
+        [there] = await face.library.collections.levels(
             [TreeRequest(wanted.audience, folder=new_path, limit=1)]
         )
         return await _show_folder(request, fields, done=done, there=there)
@@ -113,7 +113,7 @@ async def _if_confirmed(
     face: Face, ref: str, wanted: ReadersRequest, fields: Mapping[str, Any]
 ) -> tuple[ReadersChanged, bool]:
     """Plan a change, and carry it out if the form has the user's yes. Also tell whether it had."""
-    change = face.services.readers.change
+    change = face.library.readers.change
     planned = await change(ref, replace(wanted, dry_run=True, others=True))
     # The yes is for the plan that was shown. A comment or a member may have come since.
     if field(fields, "plan") != digest(planned.plan):

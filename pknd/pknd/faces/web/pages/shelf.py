@@ -21,8 +21,8 @@ def routes() -> list[web.RouteDef]:
 
 async def _viewed(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    viewed = await face.services.shelf.viewed()
-    places = await face.services.collections.folder_labels({(one.audience, one.folder) for one in viewed})
+    viewed = await face.library.shelf.viewed()
+    places = await face.library.collections.folder_labels({(one.audience, one.folder) for one in viewed})
     return face.render(request, "viewed.html", viewed=viewed, places=places)
 
 
@@ -31,10 +31,10 @@ async def _mark(request: web.Request) -> web.StreamResponse:
     fields, notes = await face.form(request), []
     wanted = field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
-        await face.services.shelf.pin(ref, wanted=wanted)
+        await face.library.shelf.pin(ref, wanted=wanted)
     elif request.path.endswith("/template"):
-        await face.services.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
+        await face.library.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
         notes = ["the team finds it under “New from template” now"] * wanted
     else:
-        await face.services.shelf.star(ref, wanted=wanted)
+        await face.library.shelf.star(ref, wanted=wanted)
     return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)

@@ -50,7 +50,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _item(request: web.Request, *, fetch: bool = False) -> ItemDetail:
-    items, ref = request.app[FACE].services.items, request.match_info["item"]
+    items, ref = request.app[FACE].library.items, request.match_info["item"]
     return await items.show(ref, fetch=fetch, timeout_s=_WAIT_SECONDS if fetch else 0)
 
 
@@ -63,7 +63,7 @@ def _today(request: web.Request) -> date:
 
 
 async def _record(request: web.Request) -> web.StreamResponse:
-    record = await request.app[FACE].services.sign_offs.record(request.match_info["item"], _choice(request))
+    record = await request.app[FACE].library.sign_offs.record(request.match_info["item"], _choice(request))
     due = record.request and record.request.due
     return await render_about(
         request,
@@ -76,13 +76,13 @@ async def _record(request: web.Request) -> web.StreamResponse:
 
 
 async def _table(request: web.Request) -> web.StreamResponse:
-    table = await request.app[FACE].services.sign_offs.table(request.match_info["item"], _choice(request))
+    table = await request.app[FACE].library.sign_offs.table(request.match_info["item"], _choice(request))
     return _download(table, "text/csv")
 
 
 async def _proof(request: web.Request) -> web.StreamResponse:
     wanted = ProofRequest(request.query.get("version"))
-    proof = await request.app[FACE].services.sign_offs.proof(request.match_info["item"], wanted)
+    proof = await request.app[FACE].library.sign_offs.proof(request.match_info["item"], wanted)
     return _download(proof, "application/jsonl")
 
 
@@ -99,7 +99,7 @@ async def _since(request: web.Request) -> web.StreamResponse:
     requests = {} if standing is None else {one.id: one for one in standing.requests}
     if (earlier := said.get(what) or requests.get(what)) is None:
         raise DomainError(ErrorCode.CONFLICT, "there is no signed version to compare it with")
-    before = await face.services.items.show_versions(earlier.text.versions, timeout_s=_WAIT_SECONDS)
+    before = await face.library.items.show_versions(earlier.text.versions, timeout_s=_WAIT_SECONDS)
     return await _changes(request, before, item, earlier)
 
 
@@ -130,7 +130,7 @@ async def _asking(request: web.Request, **refused: Any) -> web.StreamResponse:
         request,
         "sign_offs/ask.html",
         item,
-        members=await face.services.sign_offs.members(item.item),
+        members=await face.library.sign_offs.members(item.item),
         earlier=next(earlier, None),
         again=bool(again),
         today=_today(request).isoformat(),
@@ -149,7 +149,7 @@ async def _ask(request: web.Request) -> web.StreamResponse:
         shown=tuple(field(fields, "base").split()),
     )
     try:
-        written = await face.services.sign_offs.ask(request.match_info["item"], wanted)
+        written = await face.library.sign_offs.ask(request.match_info["item"], wanted)
     except DomainError as error:
         return await _asking(request, status=422, refusal=error, typed=wanted)
     return _to_record(request, written)
@@ -162,7 +162,7 @@ async def _sign(request: web.Request, *, approves: bool = False) -> web.StreamRe
     if began and set(began) != set(shown):
         item = await _item(request, fetch=True)
         try:
-            before = await face.services.items.show_versions(began, timeout_s=_WAIT_SECONDS)
+            before = await face.library.items.show_versions(began, timeout_s=_WAIT_SECONDS)
         except DomainError:
             before = None
         if before is None or before.text is None or item.text is None:
@@ -171,7 +171,7 @@ async def _sign(request: web.Request, *, approves: bool = False) -> web.StreamRe
             item.shown or [item.id]
         ):
             return await _changes(request, before, item, {"mark": APPROVED if approves else READ}, began=True)
-    sign = face.services.sign_offs.approve if approves else face.services.sign_offs.sign
+    sign = face.library.sign_offs.approve if approves else face.library.sign_offs.sign
     written = await sign(request.match_info["item"], SignRequest(shown))
     return face.saved(request, f"/items/{written.item}", written.warnings)
 
@@ -181,14 +181,14 @@ async def _remind(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     people = tuple(map(str, fields.getall("person", ())))
     wanted = RemindRequest(field(fields, "request") or None, people, share="share" in fields)
-    written = await face.services.sign_offs.remind(request.match_info["item"], wanted)
+    written = await face.library.sign_offs.remind(request.match_info["item"], wanted)
     return _to_record(request, written, wanted.request)
 
 
 async def _end(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     choice = RequestChoice(field(await face.form(request), "request") or None)
-    written = await face.services.sign_offs.end(request.match_info["item"], choice)
+    written = await face.library.sign_offs.end(request.match_info["item"], choice)
     return _to_record(request, written, choice.request)
 
 

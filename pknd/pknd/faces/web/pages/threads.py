@@ -43,7 +43,7 @@ class Threads:
 
 async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None) -> Threads:
     """Order comments: the threads of near people first, and answers below what they answer."""
-    quotes = face.services.remarks.quotes
+    quotes = face.library.remarks.quotes
     if html is None:
         item = await quotes.placed(item)
     said = _ordered(item, near)
@@ -76,8 +76,6 @@ def _ordered(item: ItemDetail, near: Near) -> list[Said]:
 
 async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> Highlighted:
     quotes = {one.id: in_record(one.quote) for one in comments if one.quote}
-    slot: Slot[Highlighted] = face.services.items.memo.slot(
-        ("highlighted", html), stamp=tuple(quotes.items())
-    )
+    slot: Slot[Highlighted] = face.library.items.memo.slot(("highlighted", html), stamp=tuple(quotes.items()))
     size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
     return slot.value or slot.keep(await asyncio.to_thread(highlighted, html, quotes), size)

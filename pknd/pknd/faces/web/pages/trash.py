@@ -31,15 +31,15 @@ def routes() -> list[web.RouteDef]:
 
 async def _trash(request: web.Request) -> web.StreamResponse:
     face, name = request.app[FACE], request.query.get("circle", "")
-    name = name and (await face.services.circles.circle(name, copies=False)).name
+    name = name and (await face.social.circles.circle(name, copies=False)).name
     wanted = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
         request,
         "trash.html",
         circle=name,
         circles={one.name: one for one in await face.circles()},
-        found=await face.services.items.listed(wanted, with_folders=False),
-        folders=[] if wanted.cursor else await face.services.collections.folders.trashed(name or None),
+        found=await face.library.items.listed(wanted, with_folders=False),
+        folders=[] if wanted.cursor else await face.library.collections.folders.trashed(name or None),
         near=await face.speakers(),
     )
 
@@ -47,7 +47,7 @@ async def _trash(request: web.Request) -> web.StreamResponse:
 async def _delete(request: web.Request) -> web.StreamResponse:
     """Put a circle's item into the trash. Retract any other item, or a comment on the item `back`."""
     face, ref = request.app[FACE], request.match_info["item"]
-    fields, items = await face.form(request), face.services.items
+    fields, items = await face.form(request), face.library.items
     if field(fields, "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
     back, erases = field(fields, "back"), field(fields, "erase") == "yes"
@@ -74,8 +74,8 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
     """Show the plan for a folder in the trash. Its form carries it out, unless the pages have changed."""
     face = request.app[FACE]
     fields = await face.form(request) if request.method == "POST" else {}
-    folder, items = await face.services.collections.folders.find_trashed(request.query.get("key", ""))
-    if folder.circle and not (await face.services.circles.circle(folder.circle, copies=False)).admin:
+    folder, items = await face.library.collections.folders.find_trashed(request.query.get("key", ""))
+    if folder.circle and not (await face.social.circles.circle(folder.circle, copies=False)).admin:
         raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase a folder", "ask one")
     wanted, shown = RetractRequest(tuple(map(cid_text, items)), others=True), digest(sorted(items))
     sure = field(fields, "sure") if field(fields, "shown") == shown else ""
@@ -113,9 +113,7 @@ async def _answer(
     )
     circle = wanted.circle or next((one.audience for one in summary.items), "")
     onward = (
-        f"/circle?{urlencode({'name': circle})}"
-        if circle in face.services.collections.circle_names()
-        else "/"
+        f"/circle?{urlencode({'name': circle})}" if circle in face.library.collections.circle_names() else "/"
     )
     return face.render(
         request,
@@ -131,5 +129,5 @@ async def _answer(
 
 
 async def _run(face: Face, wanted: RetractRequest) -> RetractSummary:
-    steps = [one async for one in face.services.items.retract_all(wanted) if isinstance(one, RetractSummary)]
+    steps = [one async for one in face.library.items.retract_all(wanted) if isinstance(one, RetractSummary)]
     return steps[-1]

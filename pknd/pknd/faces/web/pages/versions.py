@@ -48,7 +48,7 @@ async def note_read(request: web.Request, item: ItemDetail) -> bool:
     """Note that the user reads an item's current text. Return whether it has changed since the last time."""
     if not is_read(request) or item.id not in item.heads or item.text is None:
         return False
-    return await request.app[FACE].services.items.read_marks.note(item.item, item.shown)
+    return await request.app[FACE].library.items.read_marks.note(item.item, item.shown)
 
 
 async def render_about(request: web.Request, template: str, item: ItemDetail, **context: Any) -> web.Response:
@@ -60,7 +60,7 @@ async def render_about(request: web.Request, template: str, item: ItemDetail, **
 
 
 async def _history(request: web.Request) -> web.StreamResponse:
-    items, ref, page = request.app[FACE].services.items, request.match_info["item"], asked_page(request)
+    items, ref, page = request.app[FACE].library.items, request.match_info["item"], asked_page(request)
     item, history = await items.show(ref, fetch=False, timeout_s=0), await items.history(ref, page)
     paging = Paging(page, history.total)
     return await render_about(request, "history.html", item, versions=history.versions, paging=paging)
@@ -72,7 +72,7 @@ async def _changes(request: web.Request) -> web.StreamResponse:
     An entry of the inbox gives `since`, the number of the version for a user who has read none here.
     """
     face, ref = request.app[FACE], request.match_info["item"]
-    items, editing = face.services.items, face.services.editing
+    items, editing = face.library.items, face.library.editing
     first, last = request.query.get("from") or None, request.query.get("to") or None
     if first and last and first.isdecimal() and last.isdecimal():
         first, last = sorted((first, last), key=lambda one: (len(one), one))
@@ -115,7 +115,7 @@ async def _restore(request: web.Request) -> web.StreamResponse:
     """Make an old version the newest one."""
     face, ref = request.app[FACE], request.match_info["item"]
     await face.form(request)
-    published = await face.services.items.edit(ref, EditRequest(restore=True))
+    published = await face.library.items.edit(ref, EditRequest(restore=True))
     return go_to(f"/items/{published.item}")
 
 
@@ -123,13 +123,13 @@ async def _drop(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if field(await face.form(request), "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    dropped = await face.services.items.old_versions.drop(request.match_info["item"])
+    dropped = await face.library.items.old_versions.drop(request.match_info["item"])
     return go_to(f"/items/{dropped.item}")
 
 
 async def _merge(request: web.Request) -> web.StreamResponse:
     """Lead to the item, whose view has its conflicts and the versions beside its text."""
-    item = await request.app[FACE].services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+    item = await request.app[FACE].library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
     return go_to(f"/items/{item.item}#wordings")
 
 
@@ -143,17 +143,17 @@ async def _join(request: web.Request) -> web.StreamResponse:
     if choice := field(fields, "keep"):
         return face.saved(request, f"/items/{ref}#wordings", await write_choice(face, ref, choice))
     if beside := field(fields, "take") or field(fields, "discard"):
-        item = await face.services.items.show(ref, fetch=False, timeout_s=0)
+        item = await face.library.items.show(ref, fetch=False, timeout_s=0)
         if beside not in item.heads or beside in item.shown:
             raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
         if "discard" in fields:
-            published = await face.services.editing.discard(item.item, [beside])
+            published = await face.library.editing.discard(item.item, [beside])
             return face.saved(request, f"/items/{item.item}", published.warnings)
         others = tuple(one + FIRST_VERSION * (one == item.item) for one in (*item.shown, beside))
     elif other := field(fields, "cutting") or field(fields, "suggestion"):
         others = (other,)
     elif others and "write" not in fields:
-        first = await face.services.editing.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
+        first = await face.library.editing.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
             return go_to(f"/items/{first.item}")
         lines = split_lines(first.text or "")
@@ -161,10 +161,10 @@ async def _join(request: web.Request) -> web.StreamResponse:
         if not len(picked) == sum(name.startswith("place-") for name in fields) == first.conflicts:
             raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
         text = after_choices(lines, [(pair, {"one": 0, "other": 1}.get(pick)) for pair, pick in picked])
-    merged = await face.services.editing.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
+    merged = await face.library.editing.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
     if merged.published is not None:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
-    detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+    detail = await face.library.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
     return await _ask(request, detail, merged, in_editor="write" in fields)
 
 
@@ -183,11 +183,11 @@ async def _ask(
 async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.StreamResponse:
     """Join versions by a text from the editor."""
     face, ref = request.app[FACE], request.match_info["item"]
-    item = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+    item = await face.library.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         wanted = MergeRequest(others, text=await sheet.attach(item))
-        merged = await face.services.editing.merge(ref, wanted, timeout_s=_WAIT_SECONDS)
+        merged = await face.library.editing.merge(ref, wanted, timeout_s=_WAIT_SECONDS)
         if merged.published is None:
             raise DomainError(ErrorCode.CONFLICT, "The text still has marks. Take them out.")
         return f"/items/{merged.item}", merged.published.warnings

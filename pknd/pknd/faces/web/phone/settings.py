@@ -56,7 +56,7 @@ async def _remove(request: web.Request) -> web.StreamResponse:
 
 async def _set_address(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    address, config = field(await face.form(request), "address").strip(), face.services.config
+    address, config = field(await face.form(request), "address").strip(), face.social.settings
     try:
         await (config.set("outer_address", address) if address else config.unset("outer_address"))
     except DomainError as error:

@@ -28,7 +28,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _people(request: web.Request) -> web.StreamResponse:
     typed, to, item = (request.query.get(name, "") for name in ("q", "to", "item"))
-    offers = await request.app[FACE].services.items.mentions.complete(typed, to, item=item)
+    offers = await request.app[FACE].library.items.mentions.complete(typed, to, item=item)
     return web.json_response(
         [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in offers]
     )
@@ -38,7 +38,7 @@ async def _mentions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     texts, to, item = [*map(str, fields.getall("text", []))], field(fields, "to"), field(fields, "item")
-    return web.json_response(await face.services.items.mentions.spans(texts, to, item=item))
+    return web.json_response(await face.library.items.mentions.spans(texts, to, item=item))
 
 
 async def _question(request: web.Request) -> web.StreamResponse:
@@ -47,14 +47,18 @@ async def _question(request: web.Request) -> web.StreamResponse:
     if not any(map(str.isalnum, words)):
         return web.Response(content_type="text/html")
     result = await final_result(
-        services.query.query(QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True))
+        services.library.queries.query(
+            QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True)
+        )
     )
-    experts = (await services.discovering.who(WhoRequest(words, audience=request.query.get("to")))).people
+    experts = (
+        await services.library.discovering.who(WhoRequest(words, audience=request.query.get("to")))
+    ).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
     return face.render(
         request,
         "asking_hints.html",
         near=await face.speakers(),
         found=[one for one in result.hits if not (one.media_type or "").startswith("image/")][:_TEXTS],
-        people=[(one, services.items.mentions.words_for(one.author)) for one in people[:_PEOPLE]],
+        people=[(one, services.library.items.mentions.words_for(one.author)) for one in people[:_PEOPLE]],
     )

@@ -147,7 +147,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     result, listed, has_more = None, None, False
     kind = None if wanted.kind in (None, _TEXT) else Kind(wanted.kind)
     scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
-    peers = {} if is_live or not wanted.words else face.services.query.peers(scope)
+    peers = {} if is_live or not wanted.words else face.library.queries.peers(scope)
     wait_ms = min(1000 * number(request.query, "wait"), MOST_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
     is_browser = IN_PLACE in request.headers or "text/html" in request.headers.get("Accept", "")
@@ -176,7 +176,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         has_more = has_more or len(result.hits) == wanted.limit
     else:
         tags = () if wanted.tag is None else (wanted.tag,)
-        listed = await face.services.items.listed(
+        listed = await face.library.items.listed(
             ListFilter(
                 tags=tags,
                 author=wanted.by,
@@ -196,7 +196,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     )
     found = [one for one in found if wanted.kind != _TEXT or one.kind in _TEXT_KINDS]
     asked = sorted(
-        {face.services.people.view.called(one.peer.author) for one in peers.values()}
+        {face.social.people.view.called(one.peer.author) for one in peers.values()}
         - set(result.unasked if result else ())
     )
     places = {(one.audience, one.folder) for one in result.hits} if result else set()
@@ -205,12 +205,12 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
-        model=await face.services.query.fitting_model() if result and result.meaning_may_help else "",
+        model=await face.library.queries.fitting_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
         has_more=has_more,
-        places=await face.services.collections.folder_labels(places),
+        places=await face.library.collections.folder_labels(places),
         folders=[] if is_live else await _folders(face, wanted),
         near=near,
         asked=asked,
@@ -228,14 +228,14 @@ async def _save(request: web.Request) -> web.StreamResponse:
     """Keep a search: what comes and matches is news from then on."""
     face = request.app[FACE]
     words = " ".join(field(await face.form(request), "q").split())
-    await face.services.news.save(words[:WATCH_NAME_CHARS], WatchRequest(words))
+    await face.library.news.save(words[:WATCH_NAME_CHARS], WatchRequest(words))
     return go_to("/#searches")
 
 
 async def _forget(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    await face.services.news.remove(request.match_info["name"])
+    await face.library.news.remove(request.match_info["name"])
     return go_to("/")
 
 
@@ -249,7 +249,7 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
     result = await _answer(face, ask)
     last, mistyped = normal_form(typed.split()[-1]), {one.word for one in result.corrected}
     may_be_unfinished = mistyped == {last} if mistyped else all(hit.by_meaning for hit in result.hits)
-    if may_be_unfinished and await face.services.query.is_beginning(last):
+    if may_be_unfinished and await face.library.queries.is_beginning(last):
         completed = await _answer(face, begun)
         if completed.hits and not completed.corrected:
             return replace(
@@ -293,7 +293,7 @@ def _is_picture(hit: Hit) -> bool:
 
 async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     """List the folders to choose from: those at the top, and those in and above the chosen one."""
-    collections, found = face.services.collections, dict[str, str]()
+    collections, found = face.library.collections, dict[str, str]()
     teams: list[str | None] = [one for one in collections.circle_names() if wanted.team in (None, one)]
     paths = trail(typed_path(wanted.folder or TOP))[:MOST_LEVELS]
     asked = [
@@ -307,7 +307,7 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
 
 
 async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
-    return await final_result(face.services.query.query(ask))
+    return await final_result(face.library.queries.query(ask))
 
 
 def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
@@ -317,11 +317,11 @@ def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
 
 async def _tags(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    tags = await face.services.items.tags(author=None, limit=_MOST_TAGS)
+    tags = await face.library.items.tags(author=None, limit=_MOST_TAGS)
     return face.render(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
 
 
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    experts = await face.services.discovering.who(WhoRequest(request.query.get("q", "")))
+    experts = await face.library.discovering.who(WhoRequest(request.query.get("q", "")))
     return face.render(request, "who.html", experts=experts, near=await face.speakers())

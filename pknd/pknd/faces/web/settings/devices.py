@@ -56,14 +56,14 @@ async def _show(
     request: web.Request, *, trouble: DomainError | None = None, words: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    invitations = (await face.services.invitations.invitations()).invitations
+    invitations = (await face.network.invitations.invitations()).invitations
     return face.render(
         request,
         "devices.html",
         status=422 if trouble else 200,
-        devices=(await face.services.devices.devices()).devices,
+        devices=(await face.network.devices.devices()).devices,
         invitations=[one for one in invitations if one.kind == "device" and one.state == "open"],
-        has_secret=(await face.services.identity.identity()).author_secret_on_disk,
+        has_secret=(await face.library.identity.identity()).author_secret_on_disk,
         trouble=trouble,
         words=words,
     )
@@ -73,7 +73,7 @@ async def _invite(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     words = field(await face.form(request), "words")
     try:
-        made = await face.services.device_invitations.invite_device(InviteDeviceRequest(words=words or None))
+        made = await face.network.device_invitations.invite_device(InviteDeviceRequest(words=words or None))
     except DomainError as error:
         return await _show(request, trouble=error, words=words)
     return go_to(f"/invitations/{made.number}")
@@ -83,7 +83,7 @@ async def _rename(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     try:
-        await face.services.devices.rename_device(request.match_info["device"], field(fields, "name"))
+        await face.network.devices.rename_device(request.match_info["device"], field(fields, "name"))
     except DomainError as error:
         return await _show(request, trouble=error)
     return go_to("/devices")
@@ -94,9 +94,9 @@ async def _remove(request: web.Request) -> web.StreamResponse:
     face, plan, trouble = request.app[FACE], None, None
     fields = await face.form(request) if request.method == "POST" else None
     typed = {name: field(fields or {}, name) for name in _FIELDS}
-    device = find_device((await face.services.devices.devices()).devices, request.match_info["device"])
+    device = find_device((await face.network.devices.devices()).devices, request.match_info["device"])
     if fields and not typed["back"]:
-        remove = face.services.device_removal.remove_device
+        remove = face.network.device_removal.remove_device
         try:
             wanted = _removal(typed)
             plan = await remove(device.id, replace(wanted, dry_run=True, as_of=None))
@@ -114,7 +114,7 @@ async def _remove(request: web.Request) -> web.StreamResponse:
         warnings=[_reworded(warning) for warning in plan.warnings] if plan else [],
         trouble=trouble,
         is_early=trouble is not None and NoticeCode.NOT_CAUGHT_UP.marks(trouble.hint),
-        has_secret=await face.services.identity.secret_on_disk(),
+        has_secret=await face.library.identity.secret_on_disk(),
     )
 
 

@@ -49,7 +49,10 @@ async def _show(
     face = request.app[FACE]
     services = face.services
     status, peers, settings, near = await asyncio.gather(
-        services.status.status(), services.peers.peers(), services.config.settings(), face.near()
+        services.status.status(),
+        services.network.directory.peers(),
+        services.social.settings.settings(),
+        face.near(),
     )
     around = [
         (peer, near.by_id(peer.author or "", peer.name or peer.device[:10], claimed=True))
@@ -77,13 +80,13 @@ async def _show(
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
         firewall=await asyncio.to_thread(_firewall_advice, peers),
-        undelivered=await services.deliveries.undelivered(),
+        undelivered=await services.network.deliveries.undelivered(),
         trouble=trouble,
         at_login=at_login,
         login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
         no_login=no_login,
-        words_unseen=await services.identity.words_unseen(),
+        words_unseen=await services.library.identity.words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
 
@@ -106,13 +109,13 @@ async def _change(request: web.Request) -> web.StreamResponse:
     """Save the settings that were changed."""
     face = request.app[FACE]
     fields = await face.form(request)
-    now = {one.key: one.value for one in (await face.services.config.settings()).settings}
+    now = {one.key: one.value for one in (await face.social.settings.settings()).settings}
     wanted = {key: field(fields, key).strip() for key in _SETTINGS if key in fields}
     wanted |= {key: "true" if key in fields else "false" for key in _SWITCHES}
     try:
         for key, value in wanted.items():
             if value and value != now.get(key):
-                await face.services.config.set(key, value)
+                await face.social.settings.set(key, value)
     except DomainError as error:
         return await _show(request, trouble=error.message, typed=wanted)
     return go_to("/machine")
@@ -130,7 +133,7 @@ async def _login(request: web.Request) -> web.StreamResponse:
 
 async def _nightly(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    folder, config = field(await face.form(request), "backup_folder").strip(), face.services.config
+    folder, config = field(await face.form(request), "backup_folder").strip(), face.social.settings
     try:
         await (config.set("backup_folder", folder) if folder else config.unset("backup_folder"))
     except DomainError as error:
@@ -156,6 +159,6 @@ async def _meaning(request: web.Request) -> web.StreamResponse:
 async def _change_meaning(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
-    await face.services.config.set("meaning", field(fields, "model"))
+    await face.social.settings.set("meaning", field(fields, "model"))
     search = field(fields, "search")
     return go_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")

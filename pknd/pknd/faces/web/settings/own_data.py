@@ -36,7 +36,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _words(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, identity = await face.form(request), face.services.identity
+    fields, identity = await face.form(request), face.library.identity
     words, typed = (await identity.recovery_words()).split(), field(fields, "words").lower()
     if "words" not in fields:
         return face.render(request, "recovery.html", recovery=words)
@@ -62,7 +62,7 @@ async def _export(request: web.Request) -> web.StreamResponse:
     async with _scratch(face) as folder:
         notes = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
         wanted = ExportRequest(str(notes), everybody, circle=team)
-        async with aclosing(face.services.exports.markdown(wanted)) as steps:
+        async with aclosing(face.transfer.exports.markdown(wanted)) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
         if team:
             if not summary.items:

@@ -31,7 +31,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _is_used(face: Face) -> bool:
     me = (await face.near()).me
-    return bool(me and me.items) or not await face.services.identity.awaits_name()
+    return bool(me and me.items) or not await face.library.identity.awaits_name()
 
 
 async def _choose(request: web.Request) -> web.StreamResponse:
@@ -48,7 +48,7 @@ async def _form(
     request: web.Request, way: str, tried: Wanted | None = None, trouble: DomainError | None = None
 ) -> web.StreamResponse:
     face, backup = request.app[FACE], request.app[NEXT_HOME].backup if way == "backup" else None
-    me = await face.services.identity.identity()
+    me = await face.library.identity.identity()
     return face.render(
         request,
         "welcome/restore.html",

@@ -25,8 +25,8 @@ async def _show(request: web.Request) -> web.StreamResponse:
         request,
         "review.html",
         review=await face.services.review.review(),
-        devices={one.id: one for one in (await face.services.devices.devices()).devices},
-        values={one.key: one.value for one in (await face.services.config.settings()).settings},
+        devices={one.id: one for one in (await face.network.devices.devices()).devices},
+        values={one.key: one.value for one in (await face.social.settings.settings()).settings},
     )
 
 
@@ -40,7 +40,7 @@ async def _keep_private(request: web.Request) -> web.StreamResponse:
     """Import a file as a private item. A followed folder keeps that audience."""
     face = request.app[FACE]
     wanted = ImportRequest((field(await face.form(request), "file"),), "private")
-    *_, summary = [step async for step in face.services.work.import_paths(wanted)]
+    *_, summary = [step async for step in face.transfer.work.import_paths(wanted)]
     if isinstance(summary, ImportSummary) and summary.failed:
         raise DomainError(ErrorCode.NOT_CAPTURED, summary.failed[0].error)
     return go_to("/review")
@@ -51,15 +51,15 @@ async def _drop(request: web.Request) -> web.StreamResponse:
     services, ref = face.services, field(await face.form(request), "ref")
     match request.match_info["kind"]:
         case "person":
-            await services.people.untrust(ref)
+            await services.social.people.untrust(ref)
         case "folder":
-            await services.folders.unfollow(ref)
+            await services.transfer.folders.unfollow(ref)
         case _ if not ref.isdecimal():
             raise DomainError(ErrorCode.BAD_REQUEST, "the form names no number", "open the page again")
         case "feed":
-            await services.own_feeds.stop(int(ref))
+            await services.transfer.own_feeds.stop(int(ref))
         case "invitation":
-            await services.invitations.remove(int(ref))
+            await services.network.invitations.remove(int(ref))
         case "join":
-            await services.joins.give_up(int(ref))
+            await services.network.joins.give_up(int(ref))
     return go_to("/review")

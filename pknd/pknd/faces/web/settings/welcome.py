@@ -43,7 +43,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _choose(request: web.Request) -> web.StreamResponse:
     face, way = request.app[FACE], request.query.get("way", "")
-    if not await face.services.identity.awaits_name():
+    if not await face.library.identity.awaits_name():
         return go_to("/")
     if way in ("team", "notes"):
         return _form(request, way, await _defaults(face))
@@ -57,7 +57,7 @@ async def _offer(request: web.Request) -> web.StreamResponse:
     if text is None:
         return _form(request, "join", typed)
     try:
-        is_team = face.services.joins.check(text).kind is Kind.CIRCLE
+        is_team = face.network.joins.check(text).kind is Kind.CIRCLE
     except DomainError as error:
         return _form(request, "join", typed, trouble=error)
     offer = {"is_team": is_team, "team": read_claim(text, TEAM), "inviter": read_claim(text, INVITER)}
@@ -65,7 +65,7 @@ async def _offer(request: web.Request) -> web.StreamResponse:
 
 
 async def _defaults(face: Face) -> dict[str, str]:
-    if not await face.services.identity.awaits_name():
+    if not await face.library.identity.awaits_name():
         return {}
     return {"name": "", "login": "" if system.login_risk else "on"}
 
@@ -95,7 +95,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     typed = {name: field(fields, name).strip() for name in _FIELDS if name in fields}
-    if await face.services.identity.awaits_name():
+    if await face.library.identity.awaits_name():
         typed.setdefault("name", "")
     if isinstance(upload := fields.get("file"), web.FileField):
         with upload.file as file:
@@ -122,20 +122,20 @@ async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str
     if way == "join":
         if not link:
             raise DomainError(ErrorCode.BAD_REQUEST, "paste the invitation, or choose its file")
-        face.services.joins.check(link)
+        face.network.joins.check(link)
     if "name" in typed:
         # Before the rest, because a team lists people by the name that they have when they join.
-        await face.services.config.set("name", typed["name"])
-        await face.services.devices.keep_name()
+        await face.social.settings.set("name", typed["name"])
+        await face.network.devices.keep_name()
     if way == "notes":
         return "/write?to=private", []
     if way == "team":
-        return _team_address((await face.services.circles.new(typed["team"], CircleRequest())).name), []
+        return _team_address((await face.social.circles.new(typed["team"], CircleRequest())).name), []
     return ("/", []) if has_mailbox(link) else await _join(face, JoinRequest(link, yes="sure" in typed))
 
 
 async def _join(face: Face, wanted: JoinRequest) -> tuple[str, list[str]]:
-    joining = await face.services.joins.join(wanted)
+    joining = await face.network.joins.join(wanted)
     if joining.person is not None and joining.circle is None:
         return f"/people/{joining.person.id}", []
     if joining.circle is None:
@@ -151,6 +151,6 @@ def _team_address(name: str) -> str:
 
 async def _has_front_page(face: Face, circle: str) -> bool:
     view = TreeView(
-        await face.services.collections.branch(TreeRequest(circle, limit=1)), await face.speakers()
+        await face.library.collections.branch(TreeRequest(circle, limit=1)), await face.speakers()
     )
     return any(entry.is_front for entry in view.folder.entries)

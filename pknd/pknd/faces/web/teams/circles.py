@@ -46,12 +46,12 @@ def routes() -> list[web.RouteDef]:
 
 async def _all(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, found = await face.speakers(), await face.services.circles.circles()
+    near, found = await face.speakers(), await face.social.circles.circles()
     return face.render(
         request,
         "circles.html",
         circles=found.circles,
-        joins=[one for one in (await face.services.joins.joins()).joins if one.kind == "circle"],
+        joins=[one for one in (await face.network.joins.joins()).joins if one.kind == "circle"],
         near=near,
         others=_candidates(near),
         back=request.query.get("back", ""),
@@ -62,15 +62,15 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if (answer := await _if_out(request)) is not None:
         return answer
-    circle = await face.services.circles.circle(request.query.get("name", ""), copies=False)
+    circle = await face.social.circles.circle(request.query.get("name", ""), copies=False)
     near = await face.speakers()
     context = await _shared_context(face, said, circle, near)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
-    shelf, wanted = face.services.shelf, TreeRequest(circle.name)
+    shelf, wanted = face.library.shelf, TreeRequest(circle.name)
     since = await shelf.visit(circle.name, is_seen=is_read(request))
     news = since and await recent_lines(face, wanted, limit=_MOST_NEWS, since=since)
-    asked = await face.services.items.listed(
+    asked = await face.library.items.listed(
         ListFilter(audience=circle.name, unanswered=True, limit=_QUESTIONS)
     )
     return face.render(
@@ -81,7 +81,7 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
         has_news=bool(news and news.lines),
         recent=news if news and news.lines else await recent_lines(face, wanted, limit=_RECENT),
         undelivered=[
-            one for one in await face.services.deliveries.undelivered() if one.audience == circle.name
+            one for one in await face.network.deliveries.undelivered() if one.audience == circle.name
         ],
         questions=asked.items,
         **context,
@@ -93,18 +93,18 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if (answer := await _if_out(request)) is not None:
         return answer
-    near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
+    near, circle = await face.speakers(), await face.social.circles.circle(request.query.get("name", ""))
     if not circle.joined:
         return go_to(_address(circle.name))
     circles = {one.name: one for one in await face.circles(counted=True)}
     members = {one.id for one in _members(circle)}
     team = circles.get(circle.team or "")
-    invitations = (await face.services.invitations.invitations()).invitations
+    invitations = (await face.network.invitations.invitations()).invitations
     return face.render(
         request,
         "circle_people.html",
         invitations=[one for one in invitations if one.circle == circle.name],
-        is_default=(await face.services.config.setting("default_audience")).value == circle.name,
+        is_default=(await face.social.settings.setting("default_audience")).value == circle.name,
         older_members_miss=OLDER_MEMBERS_MISS,
         older_members_ignore_roles=OLDER_MEMBERS_IGNORE_ROLES,
         others=[one for one in _candidates(near) if one.id not in members and not circle.team],
@@ -117,11 +117,11 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
 async def _if_out(request: web.Request) -> web.StreamResponse | None:
     """Say what happened, if the user was in the circle and has no offer to come back."""
     face, name = request.app[FACE], request.query.get("name", "")
-    view = face.services.people.view
+    view = face.social.people.view
     if not (left := circles_called(view.left, view, name)) or circles_called(view.circles, view, name):
         return None
     circle = left[0]
-    listed = (await face.services.circles.circles(counted=False)).circles
+    listed = (await face.social.circles.circles(counted=False)).circles
     if any(one.name == name and (one.continuations or circle.id not in view.offered) for one in listed):
         return None
     return face.render(
@@ -172,11 +172,11 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         team=field(fields, "team") or None,
         ask=True,
     )
-    was_in = name in face.services.collections.circle_names()
+    was_in = name in face.library.collections.circle_names()
     try:
         if act == "role":
             role = RoleRequest(field(fields, "person"), field(fields, "role"), wanted.yes)
-            circle = await face.services.roles.set_role(name, role)
+            circle = await face.social.roles.set_role(name, role)
         else:
             circle = await _carry_out(face, act, name, wanted)
     except DomainError as error:
@@ -193,10 +193,10 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
 
 
 async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> Circle:
-    circles = face.services.circles
+    circles = face.social.circles
     if act == "default":
         circle = await circles.circle(name)
-        await face.services.config.set("default_audience", circle.name)
+        await face.social.settings.set("default_audience", circle.name)
         return circle
     if act in ("admin", "delete") and not wanted.yes:
         await _ask_first(face, act, name, wanted)
@@ -216,7 +216,7 @@ async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> 
 
 async def _ask_first(face: Face, act: str, name: str, wanted: CircleRequest) -> None:
     """Raise the question before an admin is named or a circle deleted. The service asks no script."""
-    circle = await face.services.circles.circle(name)
+    circle = await face.social.circles.circle(name)
     if act == "delete":
         text = f"deleting {circle.name} ends it for all its people, and cannot be undone"
     else:

@@ -44,7 +44,7 @@ def routes() -> list[web.RouteDef]:
 
 async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: int = 0) -> dict[str, Any]:
     """Gather what the templates in collection/ show of one folder."""
-    tree = TreeView(await face.services.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
+    tree = TreeView(await face.library.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
     entries = tree.folder.entries
     titles = Counter(one.title for one in entries)
     context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
@@ -53,13 +53,13 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
         one.admin and one.name == tree.circle for one in await face.circles()
     )
     if entries and entries[0].is_front:
-        front = await face.services.items.show(
+        front = await face.library.items.show(
             tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
         )
         text = await formatted(face, front)
         context |= {"front": front, "text": text.html, "contents": text.contents, "may_edit": may_edit(front)}
-        context["stages"] = await face.services.deliveries.of_page(front)
-        context["marks"] = await face.services.shelf.marks(front.item)
+        context["stages"] = await face.network.deliveries.of_page(front)
+        context["marks"] = await face.library.shelf.marks(front.item)
     return context
 
 
@@ -90,7 +90,7 @@ async def _recent(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near = await face.speakers()
     wanted = folder_request(request.query, near)
-    tree = TreeView(await face.services.collections.branch(wanted), near)
+    tree = TreeView(await face.library.collections.branch(wanted), near)
     skip = number(request.query, "skip")
     recent = await recent_lines(face, wanted, limit=_CHANGES, skip=skip)
     return face.render(
@@ -100,10 +100,10 @@ async def _recent(request: web.Request) -> web.StreamResponse:
 
 async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    near, collections, item = await face.speakers(), face.services.collections, None
+    near, collections, item = await face.speakers(), face.library.collections, None
     wanted = folder_request(request.query, near)
     if ref := request.query.get("item"):
-        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+        item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     around = item and await collections.branch_of(item.id, limit=_POSITIONS)
     tree = TreeView(around or await collections.branch(replace(wanted, limit=_POSITIONS)), near)
     return face.render(
@@ -136,7 +136,7 @@ async def _move(request: web.Request) -> web.StreamResponse:
         plan = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
         return web.Response(status=307, headers={"Location": plan})
     near = await face.speakers()
-    wanted, collections = folder_request(request.query, near), face.services.collections
+    wanted, collections = folder_request(request.query, near), face.library.collections
     side, _, neighbour = field(form, "position").partition(":")
     move = MoveRequest(
         None,
@@ -186,7 +186,7 @@ async def _destination(face: Face, item: str | None, old: TreeRequest, form: Map
     folder = field(form, "folder") if "folder" in form else None
     # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
     if item and folder and "viewed" not in form:
-        moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
+        moved = await face.library.items.show(item, fetch=False, timeout_s=0, related=False)
         return await folder_meant(face, moved.audience, folder)
     return folder
 
@@ -208,7 +208,7 @@ async def _onward(face: Face, near: Near, viewed: str, to: str) -> str | None:
 async def first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
     """Choose the first of some folders that exists, or else the top. Return its path and its address."""
     for path in (*paths, TOP):
-        tree = TreeView(await face.services.collections.branch(replace(wanted, folder=path, limit=1)), near)
+        tree = TreeView(await face.library.collections.branch(replace(wanted, folder=path, limit=1)), near)
         if tree.folder.children:
             break
     return path, tree.address(tree.folder.path)

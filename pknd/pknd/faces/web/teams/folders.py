@@ -68,7 +68,7 @@ def routes() -> list[web.RouteDef]:
 async def _tree(request: web.Request) -> TreeView:
     face = request.app[FACE]
     near = await face.speakers()
-    tree = TreeView(await face.services.collections.branch(folder_request(request.query, near)), near)
+    tree = TreeView(await face.library.collections.branch(folder_request(request.query, near)), near)
     if not tree.is_writable:
         raise DomainError(ErrorCode.NOT_YOURS, "you can only read here, so you cannot change folders")
     return tree
@@ -80,9 +80,7 @@ async def _new(request: web.Request) -> web.StreamResponse:
         name = field(await face.form(request), "name")
         try:
             return go_to(
-                tree.address(
-                    await face.services.collections.folders.make(tree.circle, tree.folder.path, name)
-                )
+                tree.address(await face.library.collections.folders.make(tree.circle, tree.folder.path, name))
             )
         except DomainError as error:
             refusal = error
@@ -101,7 +99,7 @@ async def _trash(request: web.Request) -> web.StreamResponse:
     """Show the plan. Its form carries it out, unless the folder has other pages by then."""
     face, tree = request.app[FACE], await _tree(request)
     seen = field(await face.form(request), "shown") if request.method == "POST" else None
-    folders = face.services.collections.folders
+    folders = face.library.collections.folders
     plan = await folders.plan_trash(tree.circle, tree.folder.path)
     shown = digest(sorted(one.item for one in plan.going))
     if seen != shown:
@@ -120,7 +118,7 @@ async def _trash(request: web.Request) -> web.StreamResponse:
 
 async def _restore(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    folders = face.services.collections.folders
+    folders = face.library.collections.folders
     found, items = await folders.find_trashed(field(await face.form(request), "key"))
     wanted = folder_request({"circle": found.circle or "", "path": found.path}, await face.speakers())
     run = Run(

@@ -41,7 +41,7 @@ def routes() -> list[web.RouteDef]:
 async def preview(request: web.Request, action: str, fields: Mapping[str, Any]) -> web.StreamResponse | None:
     """Show what the new friend will read, if anything, with a form that sends the fields on to `action`."""
     face = request.app[FACE]
-    if "previewed" in fields or not (readable := await face.services.people.readable()).items:
+    if "previewed" in fields or not (readable := await face.social.people.readable()).items:
         return None
     kept = {name: field(fields, name) for name in ("name", "lasts", "address")}
     return face.render(request, "readable.html", readable=readable, action=action, kept=kept)
@@ -57,14 +57,14 @@ async def _after_preview(request: web.Request) -> web.StreamResponse:
     if not field(fields, "private"):
         return await act(request, fields)
     run = Run("Making your notes private", lambda later, _: act(later, fields), 0)
-    return begin_run(request, run, face.services.notebook.make_private())
+    return begin_run(request, run, face.library.notebook.make_private())
 
 
 async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     face = request.app[FACE]
     name = " ".join(field(fields, "name").split()) or None
     minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
-    made = await face.services.invitations.invite(
+    made = await face.network.invitations.invite(
         InviteRequest(minutes, name, circle=circle, reader=field(fields, "role") == "reader")
     )
     return go_to(f"/invitations/{made.number}")
@@ -72,11 +72,11 @@ async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.Stream
 
 async def _find(request: web.Request) -> tuple[Invitation, Message]:
     services, number = request.app[FACE].services, int(request.match_info["number"])
-    known = (await services.invitations.invitations()).invitations
+    known = (await services.network.invitations.invitations()).invitations
     found = next((one for one in known if one.number == number), None)
     if found is None:
         raise web.HTTPNotFound
-    inviter = (await services.identity.identity()).name
+    inviter = (await services.library.identity.identity()).name
     return found, write_message(found, inviter=inviter, until=moment(found.expires))
 
 
@@ -105,8 +105,8 @@ async def _download(request: web.Request) -> web.StreamResponse:
 async def _remove(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    gone = await face.services.invitations.remove(int(request.match_info["number"]))
-    if gone.circle in face.services.collections.circle_names():
+    gone = await face.network.invitations.remove(int(request.match_info["number"]))
+    if gone.circle in face.library.collections.circle_names():
         return go_to("/circle/people?" + urlencode({"name": gone.circle}))
     return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
 
@@ -119,21 +119,21 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
         return await mailbox_form(request, {"link": given})
     if _is_invitation(given):
         try:
-            joining = await face.services.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
+            joining = await face.network.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
         except DomainError as error:
             return ask_or_raise(request, error, fields.items(), back="/circles")
         if joining.circle is not None:
             return go_to("/circle?" + urlencode({"name": joining.circle.name}))
         return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
     async with asyncio.timeout(_DIAL_SECONDS):
-        peer = await face.services.peers.connect(ConnectRequest(given))
+        peer = await face.network.directory.connect(ConnectRequest(given))
     return go_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
 
 
 async def _give_up(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    joining = await face.services.joins.give_up(int(request.match_info["number"]))
+    joining = await face.network.joins.give_up(int(request.match_info["number"]))
     return go_to("/circles" if joining.kind == "circle" else "/people#invite")
 
 

@@ -71,7 +71,7 @@ async def _act(request: web.Request) -> web.StreamResponse:
             mailbox = await desk.use(typed["name"], MailboxRequest(place, typed["hint"] or None))
     except DomainError as error:
         return await mailbox_form(request, typed, error)
-    if not (mailbox.address or mailbox.circle in face.services.collections.circle_names()):
+    if not (mailbox.address or mailbox.circle in face.library.collections.circle_names()):
         return go_to("/circles")
     view = "/circle" if typed["restores"] and not mailbox.waits_until else "/circle/mailbox"
     return go_to(f"{view}?{urlencode({'name': mailbox.circle})}")

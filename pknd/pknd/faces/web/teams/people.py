@@ -35,7 +35,7 @@ def routes() -> list[web.RouteDef]:
 async def _everybody(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, made, waiting = await asyncio.gather(
-        face.near(), face.services.invitations.invitations(), face.services.joins.joins()
+        face.near(), face.network.invitations.invitations(), face.network.joins.joins()
     )
     invitations = [
         one for one in made.invitations if one.state is InvitationState.OPEN and one.kind == "person"
@@ -65,7 +65,7 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
 
 async def _one(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    person = await face.services.people.person(request.match_info["person"])
+    person = await face.social.people.person(request.match_info["person"])
     near = await face.near()
     subjects, folder = await asyncio.gather(
         _subjects(face, person),
@@ -91,8 +91,8 @@ async def _one(request: web.Request) -> web.StreamResponse:
 async def _meet(request: web.Request) -> web.StreamResponse:
     """Six words to read to each other, and what trust would let the person read."""
     face = request.app[FACE]
-    person = await face.services.people.person(request.match_info["person"])
-    me, readable = await asyncio.gather(face.services.identity.identity(), face.services.people.readable())
+    person = await face.social.people.person(request.match_info["person"])
+    me, readable = await asyncio.gather(face.library.identity.identity(), face.social.people.readable())
     return face.render(
         request,
         "meet.html",
@@ -108,18 +108,18 @@ async def _trust(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     ref = request.match_info["person"]
-    person = await face.services.people.person(ref)
+    person = await face.social.people.person(ref)
     if person.trust is not Trust.TRUSTED and field(fields, "same") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "Compare the six words first.")
     name = " ".join(field(fields, "name").split()) or None
-    await face.services.people.trust(ref, petname=name)
+    await face.social.people.trust(ref, petname=name)
     return go_to(f"/people/{ref}")
 
 
 async def _act(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    people, ref = face.services.people, request.match_info["person"]
+    people, ref = face.social.people, request.match_info["person"]
     match request.match_info["act"]:
         case "untrust":
             await people.untrust(ref)
@@ -134,20 +134,20 @@ async def _act(request: web.Request) -> web.StreamResponse:
 
 async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
     """List the friends' latest notes outside of teams."""
-    teams, found = face.services.collections.circle_names(), list[ItemSummary]()
+    teams, found = face.library.collections.circle_names(), list[ItemSummary]()
     for audience in ("trusted", "public") if teams else (None,):
         for one in friends:
             wanted = ListFilter(author=one.id, audience=audience, limit=_NEWEST, attachments=False)
-            found += (await face.services.items.listed(wanted)).items
+            found += (await face.library.items.listed(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 
 async def _in_teams(face: Face, person: Person) -> list[ItemSummary]:
     """List a colleague's latest pages in the user's teams."""
     found: list[ItemSummary] = []
-    for team in face.services.collections.circle_names() if person.circles or person.former_circles else ():
+    for team in face.library.collections.circle_names() if person.circles or person.former_circles else ():
         wanted = ListFilter(author=person.id, audience=team, limit=_NEWEST, attachments=False)
-        found += (await face.services.items.listed(wanted)).items
+        found += (await face.library.items.listed(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 
@@ -159,4 +159,4 @@ async def _subjects(face: Face, person: Person) -> list[str]:
     """What somebody writes about, by the tags they use most."""
     if not person.items:
         return []
-    return [one.tag for one in (await face.services.items.tags(author=person.id, limit=_KNOWN_TAGS)).tags]
+    return [one.tag for one in (await face.library.items.tags(author=person.id, limit=_KNOWN_TAGS)).tags]

@@ -29,7 +29,7 @@ class Lines(NamedTuple):
 async def recent_lines(
     face: Face, wanted: TreeRequest, *, limit: int, skip: int = 0, since: int | None = None
 ) -> Lines:
-    collections = face.services.collections
+    collections = face.library.collections
     changes = await collections.changes(wanted, since=since, skip=skip, limit=limit)
     groups: dict[object, list[Change]] = {}
     for one in changes.found:
