@@ -9,7 +9,6 @@ from pknd.base.tasks import Loop
 from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
-from pknd.library.audience_changes.misread import MisreadItems
 from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
@@ -23,6 +22,7 @@ from pknd.library.drafts.sweeping import Sweeping
 from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
+from pknd.library.legacy.misread import MisreadItems
 from pknd.library.live.colleagues import Colleagues
 from pknd.library.live.service import Live
 from pknd.library.news.gatherer import Gatherer

@@ -8,7 +8,7 @@ import pytest
 
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
-from pknd.social.circles import older_members
+from pknd.social.circles.legacy import older_members
 from tests.support.comparisons import Comparisons
 from tests.support.forging import write_record
 from tests.support.harness import AnyNode, Node, running, wait_for

@@ -60,7 +60,7 @@ from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
 from pknd.library.versions.successors import note_on_others, replaced_with
-from pknd.social.circles.older_members import refusal_room
+from pknd.social.circles.legacy.older_members import refusal_room
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView

@@ -27,7 +27,7 @@ from pknd.library.publishing.attachments import attachments_of
 from pknd.library.remarks.signature_files import signature_file
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions
-from pknd.social.circles.older_members import older_members, warn_of_undoing
+from pknd.social.circles.legacy.older_members import older_members, warn_of_undoing
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView

@@ -52,7 +52,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
-from pknd.social.circles.older_members import older_members, refusal_room, warn_of_undoing
+from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView

@@ -13,8 +13,8 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.membership import membership
-from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.returns import needs_admin, note_request
 from pknd.social.circles.seats import let_leave
 from pknd.social.people.service import People
@@ -46,7 +46,7 @@ async def answer_member(
             return m.Joined(m.JoinState.ADMITTED)
         # Older releases ask by themselves, also after a removal.
         if needs_admin(circle, person) and not await env.store.read(
-            lambda db: seen_older(db, view, [person])
+            lambda db: lacking(db, [person], Ability.LASTING_REMOVALS)
         ):
             await env.store.write(lambda db: note_request(db, circle, person))
         return m.Joined(m.JoinState.UNKNOWN)

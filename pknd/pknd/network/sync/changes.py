@@ -26,10 +26,10 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
 from pknd.social.circles.confirmations import note_confirmed, pending_removals
+from pknd.social.circles.legacy.abilities import Ability, lacks
 from pknd.social.circles.resealing import resealing_due, seal_again
 from pknd.social.circles.sections import automatic_removals, remove_due_people
 from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, people_to_tell, take_pulled
-from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
@@ -128,7 +128,7 @@ class ChangeExchange:
             one for one in self._network.connections.values() if team and one.peer.author in team.people
         ]
         await asyncio.gather(
-            *(exchange(one) for one in connections if not knows_only_rosters(one.peer.agent))
+            *(exchange(one) for one in connections if not lacks(one.peer.agent, Ability.TEAM_LOG))
         )
         return done
 
@@ -201,7 +201,7 @@ class ChangeExchange:
         changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
         again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
         with suppress(ConnectionClosed):
-            while not knows_only_rosters(connection.peer.agent):
+            while not lacks(connection.peer.agent, Ability.TEAM_LOG):
                 if self._env.monotonic() >= again:
                     told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
                 wait = _AGAIN_SECONDS

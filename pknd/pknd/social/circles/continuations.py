@@ -18,8 +18,8 @@ from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import carry_over_departure
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.sections import stored_due
-from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called
@@ -155,7 +155,7 @@ def doubts(
         yield "you cannot read its earliest pages, so newcomers would not get them"
     if env.store.pause.is_on:
         yield "this computer is back at an earlier state, and may list people who were removed since"
-    if behind := outdated(db, old.people - old.admins):
+    if behind := lacking(db, old.people - old.admins, Ability.TEAM_LOG):
         yield f"{view.listed(behind)} must update pkn to come along"
 
 

@@ -16,8 +16,8 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.commands import People, stored
 from pknd.social.circles.departures import write_departure
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.membership import Membership, find_own_circle, membership
-from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.section_checks import check_not_waiting
 from pknd.social.circles.sections import sections_to_demote_in
 from pknd.social.circles.service import NamedCircles
@@ -157,7 +157,7 @@ def _consequences(
     else:
         yield f"{name} is a reader, who reads, comments and suggests changes"
         yield "their work on this computer stays; what arrives later counts only if an admin accepts it"
-        if older := view.listed(seen_older(db, view, before.people)):
+        if older := view.listed(lacking(db, before.people, Ability.ROLES)):
             yield f"the older pkn of {older} does not enforce that; ask them to update it"
     if person in before.admins:
         yield f"erasures and changes of other people's notes by {name} count only if this computer has them"

@@ -18,9 +18,9 @@ from pkn_protocol.records.rosters import MOST_MEMBERS, NamedCircle
 from pkn_protocol.teams.changes import Add, Link
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.rosters import next_number, without, write_roster
 from pknd.social.circles.team_membership import Decision, TeamMembership, conflict, invitation_act, refuse
-from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter, stored_key
 from pknd.social.trust.view import PeopleView, is_in
@@ -81,7 +81,7 @@ class RosterMembership:
         needs = f"a second admin, a reader, a mailbox, or more than {MOST_MEMBERS} members,"
         if env.store.pause.is_on:
             raise conflict(f"{needs} must wait while sharing is paused", "review this computer's state first")
-        if outdated(db, [env.keys.author]):
+        if lacking(db, [env.keys.author], Ability.TEAM_LOG):
             raise conflict(
                 f"{needs} needs a newer pkn on another computer of yours",
                 "update and connect it, or remove that device",
@@ -139,7 +139,7 @@ class RosterMembership:
             names = {add.person: add.name} if add.name else {}
             return JoinState.ADMITTED, write_roster(db, env, circle.name, members, begin=False, names=names)
         # Only the user decides to leave earlier programs behind.
-        if outdated(db, circle.people | {add.person}):
+        if lacking(db, circle.people | {add.person}, Ability.TEAM_LOG):
             return JoinState.FULL, None
         if env.store.pause.is_on:
             return JoinState.NOT_NOW, None

@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_membership import conflict, refuse
-from pknd.social.circles.team_rosters import outdated
 from pknd.social.trust.audiences import audience_label, circle_label, circles_called
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -34,7 +34,7 @@ def check_new_section(
         raise conflict(
             "a new section must wait while sharing is paused", "review this computer's state first"
         )
-    if outdated(db, [view.me]):
+    if lacking(db, [view.me], Ability.TEAM_LOG):
         raise conflict(
             "a section needs a newer pkn on another computer of yours",
             "update and connect it, or remove that device",
@@ -53,7 +53,12 @@ def check_newcomers(db: Connection, view: PeopleView, circle: AnyCircle, people:
 
 def _check_colleagues(db: Connection, view: PeopleView, team: AnyCircle, people: list[AuthorId]) -> None:
     refuse(view, set(people) - team.people, f"not in {team.name}", "only its members can be in its sections")
-    refuse(view, outdated(db, people), "using a pkn that is too old for a section", "ask them to update it")
+    refuse(
+        view,
+        lacking(db, people, Ability.TEAM_LOG),
+        "using a pkn that is too old for a section",
+        "ask them to update it",
+    )
 
 
 def check_linkable(view: PeopleView, circle: AnyCircle) -> None:

@@ -9,8 +9,8 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
 from pknd.social.circles.arguments import checked_name, found_people
 from pknd.social.circles.commands import CircleCommands, stored
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.membership import find_own_circle, membership
-from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.section_checks import check_new_section
 from pknd.social.circles.sections import write_section
 from pknd.social.circles.shown import with_warnings
@@ -41,7 +41,7 @@ class SectionCommands(CircleCommands):
                 "name a second admin for it: when one of its people leaves the team,"
                 " nobody can write in it until an admin of it is online"
             )
-        if older := await env.store.read(lambda db: seen_older(db, view, frozenset(people))):
+        if older := await env.store.read(lambda db: lacking(db, frozenset(people), Ability.SECTIONS)):
             said.append(
                 f"the older pkn of {view.listed(older)} may have to join it,"
                 " and writes for a removed person until an admin of the section repeats the removal"

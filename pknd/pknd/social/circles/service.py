@@ -20,6 +20,8 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.arguments import checked_member_name, checked_name, found_people
 from pknd.social.circles.commands import stored
 from pknd.social.circles.departures import write_departure
+from pknd.social.circles.legacy.abilities import Ability, lacking
+from pknd.social.circles.legacy.team_rosters import has_rosters
 from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.participation import Participation
 from pknd.social.circles.rosters import next_number, write_roster
@@ -28,7 +30,6 @@ from pknd.social.circles.section_commands import SectionCommands
 from pknd.social.circles.sections import repeat_removal
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
-from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circles import choose_circle, rostered_circles
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
@@ -183,7 +184,7 @@ class NamedCircles(SectionCommands, Participation):
                 f"no member is connected, so the removal still has to travel{way};"
                 f" members write for {view.listed(people)} until they hear of it"
             )
-        old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
+        old = await env.store.read(lambda db: lacking(db, circle.people.difference(people), Ability.TEAM_LOG))
         if old and not (view.me == circle.owner and has_rosters(circle)):
             said.append(
                 f"the older pkn of {self._people.view.listed(old)} learns of removals from the founder alone,"

@@ -11,10 +11,9 @@ from pkn_protocol.records.ids import AuthorId, did_key, parse_did_key
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
-from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.returns import returning
 from pknd.social.circles.section_checks import waiting_words
-from pknd.social.circles.team_rosters import outdated
 from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.places import notes_in_circle
@@ -55,13 +54,13 @@ def shown_circle(
         ),
         owner_left=circle.owner not in circle.people,
         voided=by_name(team.voided) if team else (),
-        outdated=by_name(outdated(db, team.people)) if team else (),
+        outdated=by_name(lacking(db, team.people, Ability.TEAM_LOG)) if team else (),
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
         mailbox=(team.mailbox or None) if team else None,
         due=by_name(due),
         waiting=waiting_words(view, circle, due) if due else None,
-        older=by_name(seen_older(db, view, circle.people)),
+        older=by_name(lacking(db, circle.people, Ability.ROLES)),
     )
 
 

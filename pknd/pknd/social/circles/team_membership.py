@@ -20,7 +20,8 @@ from pkn_protocol.teams.log import MOST_PEOPLE
 from pkn_protocol.teams.team import Team, readers_of
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.social.circles.team_rosters import has_rosters, knows_only_rosters, outdated
+from pknd.social.circles.legacy.abilities import Ability, lacking, lacks
+from pknd.social.circles.legacy.team_rosters import has_rosters
 from pknd.social.circles.team_upkeep import compared_at, is_recent, may_act
 from pknd.social.circles.team_writer import TeamWriter, stored_key, team_key
 from pknd.social.trust.view import PeopleView
@@ -61,7 +62,10 @@ class TeamMembership:
         refuse(view, set(people) - team.people, f"not in {team.name}", "add them first")
         refuse(view, team.admins.intersection(people), f"already an admin of {team.name}")
         refuse(
-            view, outdated(db, people), "using a pkn that is too old for an admin", "ask them to update it"
+            view,
+            lacking(db, people, Ability.TEAM_LOG),
+            "using a pkn that is too old for an admin",
+            "ask them to update it",
         )
         return self._write(db, env, view, [Add(one, admin=True) for one in people], yes=False)
 
@@ -136,7 +140,7 @@ class TeamMembership:
         `agent` is the version string of their pkn. The list is empty unless that version is 0.1 or 0.2.
         """
         # Newer programs get the keys with the log.
-        return self.team.readable_by(person) if knows_only_rosters(agent) else []
+        return self.team.readable_by(person) if lacks(agent, Ability.TEAM_LOG) else []
 
     def invitations(self, db: Connection, me: AuthorId, now: int) -> list[Link]:
         """List the invitations that are neither expired nor revoked."""
@@ -179,7 +183,7 @@ class TeamMembership:
         people = self.team.people | {add.person}
         ends_rosters = has_rosters(self.team) and len(people) - 1 > MOST_MEMBERS
         # Only the user decides to leave earlier programs behind.
-        if len(people) > MOST_PEOPLE or (ends_rosters and outdated(db, people)):
+        if len(people) > MOST_PEOPLE or (ends_rosters and lacking(db, people, Ability.TEAM_LOG)):
             return JoinState.FULL, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
@@ -299,7 +303,7 @@ def question(consequence: str, otherwise: str, choices: tuple[Candidate, ...] = 
 
 
 def _ask_for_outdated(db: Connection, view: PeopleView, team: Team) -> None:
-    if old := outdated(db, team.members):
+    if old := lacking(db, team.members, Ability.TEAM_LOG):
         raise question(
             f"{view.listed(old)} would get nothing new of {team.name} until they update pkn",
             "ask them to update first",

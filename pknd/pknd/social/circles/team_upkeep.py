@@ -8,7 +8,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import Act, Lost, Remove
 from pkn_protocol.teams.team import Team
-from pknd.social.circles.team_rosters import missed_in_rosters, rosters_due
+from pknd.social.circles.legacy.team_rosters import missed_in_rosters, rosters_due
 from pknd.social.circles.team_writer import TeamWriter, losses, team_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback

@@ -28,7 +28,7 @@ from pkn_protocol.teams.log import MOST_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.departures import write_departure
-from pknd.social.circles.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
+from pknd.social.circles.legacy.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.records.removed_devices import removal_notices, removed_at

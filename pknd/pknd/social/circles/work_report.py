@@ -16,8 +16,8 @@ from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.departures import lacks_right
 from pknd.social.circles.holders import kept_files
+from pknd.social.circles.legacy.older_members import refusal_alerts
 from pknd.social.circles.membership import membership
-from pknd.social.circles.older_members import refusal_alerts
 from pknd.social.circles.returns import return_alerts
 from pknd.social.circles.section_checks import waiting_alerts
 from pknd.social.trust.audiences import circle_label

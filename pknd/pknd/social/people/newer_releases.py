@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.control.status import NEWER_RELEASE, Alert
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.version import VERSION, release_numbers
-from pknd.social.circles.older_members import known_agents
+from pknd.social.circles.legacy.abilities import known_agents
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.store.store import Store
@@ -46,7 +46,7 @@ class NewerReleases:
 def _newer_releases(db: sqlite3.Connection, view: PeopleView) -> dict[str, set[AuthorId]]:
     known, own = view.trusted.union({view.me}, *view.colleagues.values()), release_numbers(VERSION)
     found: dict[str, set[AuthorId]] = {}
-    for person, agent in known_agents(db, view):
+    for person, agent in known_agents(db):
         program, _, release = agent.partition("/")
         if person in known and program == "pkn" and own and release_numbers(release) > own:
             found.setdefault(release, set()).add(person)

@@ -14,31 +14,26 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import MOST_REFUSED
+from pknd.social.circles.legacy.abilities import Ability, known_agents, lacking
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import decoded
-from pknd.storage.store.social.peers import peers
 
 WARNING_REFUSED = 2000
 """Number of refused records that triggers a warning. About half the limit leaves time to update."""
-_OLDER_AGENTS = ("pkn/0.1.", "pkn/0.2.", "pkn/0.3.")
-
-
-def seen_older(db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]) -> set[AuthorId]:
-    """Find the people who have a device that last connected with a release before 0.4."""
-    return {one for one, agent in known_agents(db, view) if one in people and agent.startswith(_OLDER_AGENTS)}
 
 
 def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
     """List the members of the circle with this id who were last seen on an older release, or never seen."""
     members = view.members(circle)
-    unseen = members - {one for one, _ in known_agents(db, view)} - {view.me}
-    return sorted(unseen | seen_older(db, view, members))
+    unseen = members - {one for one, _ in known_agents(db)} - {view.me}
+    return sorted(unseen | lacking(db, members, Ability.ERASING))
 
 
 def warn_of_undoing(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
     """Name the members whose pkn may know neither levels nor ended items."""
-    on_04 = {person for person, agent in known_agents(db, view) if agent.startswith("pkn/0.4.")}
-    names = view.listed((on_04 & view.members(circle)).union(older_members(db, view, circle)))
+    names = view.listed(
+        lacking(db, view.members(circle), Ability.LEVELS).union(older_members(db, view, circle))
+    )
     warning = "members with a pkn older than 0.5 can bring the text back by an edit or an upload"
     return [f"{warning}; that may be {names}"] if names else []
 
@@ -59,7 +54,7 @@ def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
     It warns before their connections fail, and explains the failure afterwards.
     """
     members = frozenset[AuthorId]().union(*map(view.members, view.circles))
-    counts = refused_counts(db, view, seen_older(db, view, members)) if members else {}
+    counts = refused_counts(db, view, lacking(db, members, Ability.ERASING)) if members else {}
     if not (people := [one for one, count in counts.items() if count >= WARNING_REFUSED]):
         return []
     text = (
@@ -96,11 +91,3 @@ def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[A
     )
     # Older releases write no `owner`, and drop only their user's records.
     return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})
-
-
-def known_agents(db: sqlite3.Connection, view: PeopleView) -> list[tuple[AuthorId, str]]:
-    return [
-        (one.author, one.version)
-        for one in peers(db)
-        if one.author is not None and one.version and (one.author, one.device) not in view.removed
-    ]

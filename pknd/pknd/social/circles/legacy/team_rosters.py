@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
 
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.ids import AuthorId
@@ -14,21 +13,7 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.rosters import farewell_roster, next_number
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters
-from pknd.storage.store.social.peers import peers
-
-_ROSTER_AGENTS = ("pkn/0.1.", "pkn/0.2.")
-
-
-def knows_only_rosters(agent: str | None) -> bool:
-    return (agent or "").startswith(_ROSTER_AGENTS)
-
-
-def outdated(db: sqlite3.Connection, people: Collection[AuthorId]) -> set[AuthorId]:
-    """Find the people who have a device that last connected with pkn 0.1 or 0.2."""
-    old = {(one.author, one.device) for one in peers(db) if knows_only_rosters(one.version)}
-    return {author for author, _ in old - removed_devices(db) if author is not None and author in people}
 
 
 def has_rosters(circle: AnyCircle) -> bool:

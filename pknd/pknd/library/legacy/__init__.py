@@ -1,0 +1,1 @@
+"""One-time repairs of what earlier releases wrote."""

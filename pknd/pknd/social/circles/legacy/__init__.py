@@ -1,0 +1,1 @@
+"""Care for members who run an earlier release."""

@@ -1,0 +1,38 @@
+"""The abilities that earlier releases lack. Peers tell only their release."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+from enum import IntEnum
+
+from pkn_protocol.records.ids import AuthorId
+from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.social.peers import peers
+
+
+class Ability(IntEnum):
+    """The value is the N of the first release 0.N that has it."""
+
+    TEAM_LOG = 3
+    ROLES = SECTIONS = ERASING = LASTING_REMOVALS = 4
+    LEVELS = 5
+
+
+def lacks(agent: str | None, ability: Ability) -> bool:
+    """Tell whether a program is a release before an ability. An unknown program lacks none."""
+    return (agent or "").startswith(tuple(f"pkn/0.{minor}." for minor in range(1, ability)))
+
+
+def lacking(db: sqlite3.Connection, people: Collection[AuthorId], ability: Ability) -> set[AuthorId]:
+    """Find the people who have a device that last connected without an ability."""
+    return {person for person, agent in known_agents(db) if person in people and lacks(agent, ability)}
+
+
+def known_agents(db: sqlite3.Connection) -> list[tuple[AuthorId, str]]:
+    removed = removed_devices(db)
+    return [
+        (peer.author, peer.version)
+        for peer in peers(db)
+        if peer.author is not None and peer.version and (peer.author, peer.device) not in removed
+    ]
