@@ -18,7 +18,7 @@ from pknd.daemon import Daemon
 from pknd.library.deleting.plans import erase_item
 from pknd.library.publishing.gate import Gate, UnsignedRecord, expect_added, sign_draft
 from pknd.library.publishing.premises import Premise
-from pknd.library.publishing.publisher import Made
+from pknd.library.publishing.publisher import Made, UnsignedVersion
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.states import state_of
 
@@ -72,3 +72,9 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
 
     with patch.object(publisher, "commit", commit_part), pytest.raises(InterruptedError):
         await daemon.library.readers.change(item, request)
+
+
+async def publish_unplanned(daemon: Daemon, drafts: list[UnsignedVersion]) -> list[Made]:
+    return await daemon.library.publisher.publish(
+        [replace(one, premises=(lambda _: None,)) for one in drafts]
+    )

@@ -31,6 +31,7 @@ from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
 from pknd.library.publishing.publisher import Made, UnsignedVersion
 from tests.support.authoring import seen
+from tests.support.forging import publish_unplanned
 from tests.support.inside import Inside
 from tests.support.office import invite, join
 from tests.support.page import Browser, browser_of
@@ -228,7 +229,7 @@ async def index_page(folder: Path, stages: Stages, links: int) -> None:
 
 
 async def write(person: Inside, drafts: list[UnsignedVersion]) -> list[Made]:
-    return await person.daemon.library.publisher.publish(drafts)
+    return await publish_unplanned(person.daemon, drafts)
 
 
 async def signed_pages(people: list[Member], pages: int, versions: int) -> list[str]:

@@ -10,11 +10,11 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Upload:
-    """File of a note that is signed, but not stored or sent before `publish`."""
+    """File of a note that is signed. It is stored with that note, or else by `publish`."""
 
     item: str
     size: int
-    publish: Callable[[], Awaitable[object]]
+    publish: Callable[[], Awaitable[None]]
     warnings: tuple[str, ...] = ()
 
 

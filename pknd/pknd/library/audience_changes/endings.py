@@ -10,13 +10,13 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
 from pknd.library.deleting.annexes import annex_drafts, annexes_of
+from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.kept_history import history_drafts
-from pknd.library.deleting.plans import Erasure, Order, erase_item, plan_deletion
+from pknd.library.deleting.plans import Order, erase_item, plan_deletion
 from pknd.library.deleting.retract import Retracting
 from pknd.library.editing.copies import body_of, new_item_draft, notice_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import Premise, goes_on, same_heads, same_remarks
+from pknd.library.publishing.premises import Premise, goes_on, no_new_links, same_heads, same_remarks
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
@@ -37,6 +37,7 @@ def premises_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Premis
     return [
         *(same_heads(state_of(db, item)) for item in read),
         *(same_remarks(db, item) for item in deleted),
+        *(no_new_links(db, item) for item in deleted - {plan.item.id}),
         *(goes_on(state_of(db, one.record.item_id)) for one in copies),
     ]
 
@@ -81,7 +82,7 @@ def last_versions(
 
 def deletions(
     db: sqlite3.Connection, retracting: Retracting, people: PeopleView, plan: AudienceChangePlan
-) -> Iterator[Erasure | UnsignedRecord]:
+) -> Iterator[Deletion]:
     for held in plan.annexes.carried if plan.annexes else ():
         state = state_of(db, held.record.item_id)
         yield plan_deletion(db, held, state, people, Order.ERASE) or retracting.draft(

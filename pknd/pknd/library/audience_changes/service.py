@@ -47,14 +47,13 @@ from pknd.library.audience_changes.wording import (
 )
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.deleting.annexes import signed_texts
-from pknd.library.deleting.plans import Erasure
+from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.service import Deleting
 from pknd.library.editing.copies import body_of, new_item_draft, stored, with_ids
 from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import replanning, same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import origin_of
@@ -90,11 +89,12 @@ class ItemReaders:
         async with self._turn:
             if request.circle is not None:
                 return await self._change_folder(ref, request)
-            return await replanning(partial(self._change_item, ref, request))
+            return await replanning(partial(self._change_item, ref, request, set()))
 
-    async def _change_item(self, ref: str, request: ReadersRequest) -> ReadersChanged:
+    async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
         store, people, now = self._env.store, self._publisher.people, self._env.now()
         plan, captured = await self._planned(ref, request)
+        _check_scope(plan, scopes)
         if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
             said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
             return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
@@ -113,8 +113,10 @@ class ItemReaders:
         folder = await store.read(lambda db: find_folder(db, path, request, people))
         plans, moved, left, current = [], [], [], 0
 
-        async def move(item: Cid) -> Published:
-            return await self._published(*await self._planned(cid_text(item), request, folder))
+        async def move(item: Cid, scopes: set[object]) -> Published:
+            plan, captured = await self._planned(cid_text(item), request, folder)
+            _check_scope(plan, scopes)
+            return await self._published(plan, captured)
 
         @contextmanager
         def or_leave(item: Cid, title: str) -> Iterator[None]:
@@ -150,7 +152,7 @@ class ItemReaders:
             for item in (plan.item for plan in plans):
                 # Each move changes the links and attachments of the next.
                 with or_leave(item.id, body_of(item.held).title):
-                    moved.append(await replanning(partial(move, item.id)))
+                    moved.append(await replanning(partial(move, item.id, set())))
         return replace(told, plan=lines, moved=tuple(moved), left=tuple(left))
 
     def _is_copied(self, plan: AudienceChangePlan) -> bool:
@@ -221,8 +223,8 @@ class ItemReaders:
         store, publisher, people = self._env.store, self._publisher, self._publisher.people
         erasing, retracting = self._deleting.erasing, self._deleting.retracting
         left = await store.read(lambda db: left_attachments(db, plan, people))
-        records, new, problems = await retracting.withdrawal(left)
-        notes, copies = [f"{title!r} {problem}" for title, problem in problems], dict[Cid, Record]()
+        records, new, kept = await retracting.withdrawal(left)
+        notes, copies = [f"{one.title!r} {one.note}" for one in kept.values()], dict[Cid, Record]()
 
         def copy(one: ReplacedItem) -> Record:
             draft = self._draft(plan, one, new)
@@ -230,7 +232,7 @@ class ItemReaders:
             records.append(made := publisher.make_file(draft))
             return made.record
 
-        def end(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Erasure | UnsignedRecord]]:
+        def end(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
             for check in plan.premises:
                 check(db)  # An outdated plan may lack the records that are read here.
             notes.extend(note_on_former(db, people, plan))
@@ -242,8 +244,7 @@ class ItemReaders:
             new[one.id] = copies[one.id].item_id
         drafts, deleted = await store.read(end)
         records += await publisher.sign(drafts)
-        for act in deleted:
-            records += await erasing.records(act) if isinstance(act, Erasure) else [act]
+        records += await erasing.records(deleted)
         await publisher.commit(records, *plan.premises)
         if deleted:
             await store.erase_traces()
@@ -300,6 +301,14 @@ class ItemReaders:
     async def _need(self, held: Held) -> None:
         if body_of(held).payload is not None:
             await self._items.contents.need(held, _FETCH_SECONDS)
+
+
+def _check_scope(plan: AudienceChangePlan, scopes: set[object]) -> None:
+    """Refuse a further plan that shares or deletes other things than the first, which has the user's yes."""
+    scopes.add(frozenset((one.id, one.ending) for one in (plan.item, *plan.attachments)))
+    if len(scopes) > 1:
+        problem = "it has just got other writers or files, so its readers were not changed"
+        raise DomainError(ErrorCode.CONFLICT, problem, "look at it, and try again")
 
 
 def _check_refusals(db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView) -> None:

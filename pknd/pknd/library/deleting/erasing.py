@@ -7,7 +7,7 @@ All records for one item are stored in one transaction (SPEC, Pages, Trash and e
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from functools import partial
 
@@ -29,6 +29,9 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
 from pknd.storage.store.store import Store
 
+Deletion = Erasure | UnsignedRecord
+"""An erasure or a retraction."""
+
 
 class Erasing:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
@@ -48,14 +51,22 @@ class Erasing:
             await self.write(Erasure(state, Act.TAKEN_BACK, own))
             await self._store.erase_traces()
 
-    async def write(self, plan: Erasure, along: Along | None = None) -> Record:
-        """Carry out a deletion plan. Return its last record."""
-        records = await self.records(plan)
+    async def write(
+        self, plan: Erasure, along: Along | None = None, files: Iterable[Deletion] = ()
+    ) -> Record:
+        """Carry out a deletion plan, together with those of its files. Return its last record."""
+        records = await self.records([*files, plan])
         stored = await self._publisher.commit(records, along=along)
         return records[-1].record if isinstance(records[-1], Made) else stored[-1][0]
 
-    async def records(self, plan: Erasure) -> list[Made | UnsignedRecord]:
-        """Make the records of a deletion plan, for one commit."""
+    async def records(self, acts: Iterable[Deletion]) -> list[Made | UnsignedRecord]:
+        """Make the records of some deletions, for one commit."""
+        records: list[Made | UnsignedRecord] = []
+        for act in acts:
+            records += await self._records(act) if isinstance(act, Erasure) else [act]
+        return records
+
+    async def _records(self, plan: Erasure) -> list[Made | UnsignedRecord]:
         state, made, premises = plan.state, list[Made](), (same_heads(plan.state), *plan.premises)
         cleaned = next_level(state, self._now()) if plan.raises_level else None
         if plan.version is not None:

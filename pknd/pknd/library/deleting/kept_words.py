@@ -140,8 +140,10 @@ class KeptWords:
 
         await self._publisher.commit(made, plan.premise, along=finish)
         for file in plan.stranded:
-            if (outcome := await self._retracting.follow(file)).outcome == "kept":
-                raise DomainError(ErrorCode.CONFLICT, f"an attachment {outcome.note}")
+            records, _, kept = await self._retracting.withdrawal([file])
+            if kept:
+                raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept.popitem()[1].note}")
+            await self._publisher.commit(records)
 
     def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan | None:
         keys, saved = self._env.keys, saved_records(db, item)

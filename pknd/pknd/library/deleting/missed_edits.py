@@ -23,6 +23,7 @@ from pkn_protocol.text.matching import TooDifferent
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.plans import is_joint
 from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
+from pknd.library.publishing.premises import same_heads
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -133,7 +134,7 @@ class MissedEdits:
                 continue
             if file.owner == people.me and len(file.heads) == 1 and not is_joint(db, people, file):
                 [held] = held_versions(db, file.heads)
-                stranded.append(Attachment(held, body_of(held.record), PRIVATE))
+                stranded.append(Attachment(held, body_of(held.record), PRIVATE, premises=(same_heads(file),)))
         return stranded
 
     def _content(self, versions: Sequence[Cid]) -> Content | None:

@@ -78,9 +78,8 @@ class OldVersions:
             )
         plan, head, others = await store.read(partial(self._plan, ref=ref))
         item, old, signed = cid_text(plan.state.item), plan.dropped, plan.warnings
-        attached = await self._deleting.after_drop(plan.lost)
-        if old or plan.version is not None:
-            await self._deleting.erasing.write(plan)
+        files = (await self._deleting.erase(plan))[1] if old or plan.version is not None else []
+        attached = [f"the attachment {one.title!r} {one.note}" for one in files]
         notices = await store.read(lambda db: notices_before(db, head.record.item_id))
         for notice in notices:
             more, warnings = await self._drop_before(notice)

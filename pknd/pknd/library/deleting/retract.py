@@ -39,7 +39,7 @@ from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
 from pknd.library.publishing.gate import Along, UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import Premise, same_heads
+from pknd.library.publishing.premises import Premise, same_heads, same_remarks
 from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.file_versions import source_hash_of
@@ -67,7 +67,7 @@ from pknd.storage.store.sources.source_files import (
 )
 
 _AT_ONCE = 32
-"""Number of retractions written concurrently, so that they share transactions and disk syncs."""
+"""Number of items that one transaction retracts, with their attachments."""
 
 
 @value_class
@@ -87,10 +87,6 @@ class Retracting:
         self._env = env
         self._publisher = publisher
         self._people = people
-
-    async def alone(self, held: Held) -> None:
-        """Retract one item only. Its attachments stay, and so do originals left by audience changes."""
-        await self._retract(await self._env.store.read(lambda db: _planned(db, held)))
 
     async def several(
         self, planned: list[Retractable], request: RetractRequest, *, is_typed: bool
@@ -125,15 +121,16 @@ class Retracting:
                 await self._keep_history(one.item)
             elif one.item in undone:
                 await self._undo_audience_change(one.item)
-        followed = []
-        # They come first: once a note is gone, a second call would not find them.
-        for attachment in attachments:
-            followed.append(await self.follow(attachment))
-            yield Progress(0, len(planned), attachment.item.title)
-        retract = partial(self._retract, replaced=request.moved)
-        # Older copies also go first, but the reply lists the named items first.
+        attachments = await self._attachments(planned) if undone else attachments
+        followed, later = list[AttachmentOutcome](), {one.item for one in planned}
+        # Older copies go first, since a second call would not find them. The reply lists them last.
         for some in (*parts(earlier, _AT_ONCE), *parts(asked, _AT_ONCE)):
-            done += await asyncio.gather(*map(retract, some))
+            later -= {one.item for one in some}
+            due = [one for one in attachments if later.isdisjoint(one.pages)]
+            attachments = [one for one in attachments if not later.isdisjoint(one.pages)]
+            records, _, kept = await self.withdrawal(due)
+            done += await self._retract(some, records, moved=request.moved)
+            followed += [kept.get(one.held.record.id) or self._outcome(one) for one in due]
             yield Progress(len(done), len(planned), done[-1].title)
         done = done[len(earlier) :] + done[: len(earlier)]
         if done:
@@ -192,36 +189,25 @@ class Retracting:
         items, view = [one.item for one in planned], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
-    async def follow(self, one: Attachment) -> AttachmentOutcome:
-        """Take an attachment away from the people who can no longer read any note that embeds it."""
-        outcome = self._outcome(one)
-        if one.now == one.audience:
-            return outcome
-        records, _, problems = await self.withdrawal([one])
-        if problems:
-            return replace(outcome, outcome="kept", note=problems[0][1])
-        await self._publisher.commit(records)
-        return outcome
-
     async def withdrawal(
         self, attachments: Sequence[Attachment]
-    ) -> tuple[list[Made | UnsignedRecord], dict[Cid, Cid], list[tuple[str, str]]]:
+    ) -> tuple[list[Made | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
         """Make the records that delete attachments, or replace them by copies for fewer readers.
 
-        Also return the ids of the copies, and the title of each attachment that has to stay, with the reason.
+        Also return the ids of the copies, and the attachments that have to stay, by their versions.
         """
         store, narrowing = self._env.store, Narrowing(self._env.store, self._publisher)
-        retractions, problems = [], []
+        retractions, kept = [], {}
         for one in (one for one in attachments if one.now != one.audience):
             try:
                 if one.now is not None:
                     await asyncio.to_thread(narrowing.add, one, one.now)
-                retractions.append(
-                    await store.read(partial(self.draft, item=one.held.record.item_id, audience=one.audience))
-                )
+                draft = partial(self.draft, item=one.held.record.item_id, audience=one.audience)
+                retractions.append(replace(await store.read(draft), premises=one.premises))
             except DomainError as error:
-                problems.append((one.item.title, f"keeps its readers: {error.message}"))
-        return [*narrowing.records, *retractions], narrowing.new, problems
+                note = f"keeps its readers: {error.message}"
+                kept[one.held.record.id] = replace(self._outcome(one), outcome="kept", note=note)
+        return [*narrowing.records, *retractions], narrowing.new, kept
 
     def _outcome(self, one: Attachment) -> AttachmentOutcome:
         told = partial(AttachmentOutcome, cid_text(one.held.record.item_id), one.item.title)
@@ -258,10 +244,17 @@ class Retracting:
         premise = same_heads(state_of(db, item))
         return retraction_draft(audience, item, premise, extra=extra, along=self.remembering(db, item))
 
-    async def _retract(self, one: Retractable, *, replaced: bool = False) -> RetractedItem:
-        draft = await self._env.store.read(lambda db: self.draft(db, one.item, one.audience, moved=replaced))
-        [(record, outcome)] = await self._publisher.commit([draft], *one.premises)
-        return replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
+    async def _retract(
+        self, some: Sequence[Retractable], files: Sequence[Made | UnsignedRecord], *, moved: bool
+    ) -> list[RetractedItem]:
+        drafts = await self._env.store.read(
+            lambda db: [self.draft(db, one.item, one.audience, moved=moved) for one in some]
+        )
+        stored = await self._publisher.commit([*files, *drafts], *(it for one in some for it in one.premises))
+        return [
+            replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
+            for one, (record, outcome) in zip(some, stored[-len(some) :], strict=True)
+        ]
 
     def _told(self, one: Retractable) -> RetractedItem:
         readers, losses = audience_label(self._people.view, one.audience or PUBLIC), one.losses
@@ -282,7 +275,10 @@ class Retracting:
             # An import may have continued other people's items.
             elif request.items or _newest(db, one.record.item_id, me):
                 held[one.record.item_id] = _own_version(db, one, self._people.view)
-        return [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
+        found = [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
+        if request.moved:  # A private note is to keep all comments.
+            return [replace(one, premises=(*one.premises, same_remarks(db, one.item))) for one in found]
+        return found
 
 
 def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -32,7 +32,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
-from pknd.library.deleting.erasing import Erasing
+from pknd.library.deleting.erasing import Deletion, Erasing
 from pknd.library.deleting.losses import losses_of, protected_versions
 from pknd.library.deleting.plans import (
     Act,
@@ -47,7 +47,8 @@ from pknd.library.deleting.plans import (
 from pknd.library.deleting.retract import Retractable, Retracting, check_whole, items_from_files
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
-from pknd.library.publishing.premises import Overtaken, replanning
+from pknd.library.publishing.gate import Along
+from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
@@ -68,8 +69,12 @@ _CHANGE_IT = "copies that members saved, and their backups, stay; if this was a 
 _EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because others wrote or signed there"
 
 
+_File = tuple[AttachmentOutcome, Deletion | None]
+"""The fate of a file that a deletion leaves unused. It stays if there is no plan."""
+
+
 @value_class
-class _Deletion:
+class _Target:
     """Plan to trash or erase one item, version or remark, with the id and title to show to the user."""
 
     ref: str
@@ -118,13 +123,13 @@ class Deleting:
         An interruption does not bring back what is already deleted.
         """
         store, view = self._store, self._publisher.people
-        deletions, retracted, problems = list[_Deletion](), list[Retractable](), list[str]()
+        deletions, retracted, problems = list[_Target](), list[Retractable](), list[str]()
         search = None if request.words is None else WordSearch(store, view, request)
         if search is not None:
             async for progress in search.run():
                 yield progress
             deletions = [
-                _Deletion(
+                _Target(
                     cid_text(plan.state.item),
                     title,
                     plan,
@@ -141,10 +146,13 @@ class Deleting:
         dropped = [one for each in deletions for one in each.plan.lost]
         erases = order_of(request) is Order.ERASE
         orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=erases))
+        annexes = list[_File]()
         if not request.moved:
             ended = [one.plan.state.item for one in deletions if one.plan.is_whole]
-            ended += [one.item for one in retracted]
-            orphans += await store.read(partial(self._annexes, pages=ended, erases_others=erases))
+            annexes = await store.read(
+                lambda db: self._annexes(db, [one.item for one in retracted], erases_others=erases)
+            )
+            orphans += await store.read(partial(self._annexes, pages=ended, erases_others=erases)) + annexes
         plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
         warnings, too_many = await store.read(
             lambda db: (_warnings(db, view, plans), _too_many(db, view, plans))
@@ -158,25 +166,25 @@ class Deleting:
                     yield step
                 else:
                     summary = step
-        attachments = [outcome for outcome, _ in orphans]
-        if not request.dry_run:
-            # They come first: once their versions are gone, a second call would not find them.
-            await self._delete_orphans(orphans)
+        attachments = {outcome.id: outcome for outcome, _ in (orphans if request.dry_run else annexes)}
+        named = {cid_text(one.item) for one in retracted}
+        if not request.dry_run and (acts := _acts(one for one in annexes if one[0].id not in named)):
+            await self._publisher.commit(await self.erasing.records(acts))
         done = [] if search is None else list(search.drafts.values())
         if search is not None and search.drafts and not request.dry_run:
             await store.write(search.clean_drafts)
-        # Earlier items are last in the list, and go first for the same reason.
+        # Earlier items are last in the list, and go first, since a second call would not find them.
         for number, one in enumerate(reversed(deletions)):
             if not request.dry_run:
                 yield Progress(number, len(deletions), one.title)
-            done += await self._carry_out(one, request)
+            done += await self._carry_out(one, request, attachments)
         if (any(one.dropped for one in plans) or (search and done)) and not request.dry_run:
             await store.erase_traces()
             if search is not None:
                 search = WordSearch(store, view, request, is_check=True)
                 async for progress in search.run():
                     yield progress
-        told, files = (*reversed(done), *summary.items), (*summary.attachments, *attachments)
+        told, files = (*reversed(done), *summary.items), (*summary.attachments, *attachments.values())
         lost_files = Losses(files=sum(one.outcome == RETRACTED for one in files))
         yield replace(
             summary,
@@ -189,18 +197,25 @@ class Deleting:
             needs_anyway=too_many,
         )
 
-    async def after_drop(self, dropped: Sequence[Record], *, erases_others: bool = False) -> list[str]:
-        """Delete the user's attachments that were embedded only in the deleted versions `dropped`.
+    async def erase(
+        self, plan: Erasure, *, erases_others: bool = False, moved: bool = False
+    ) -> tuple[Record, list[AttachmentOutcome]]:
+        """Carry out a plan, and delete the files that it leaves unused in the same commit."""
 
-        Return a message for each attachment that is now unused, whether it was deleted or not.
-        """
-        orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=erases_others))
-        await self._delete_orphans(orphans)
-        return [f"the attachment {one.title!r} {one.note}" for one, _ in orphans]
+        def read(db: sqlite3.Connection) -> tuple[list[_File], Along | None]:
+            files = self._orphans(db, plan.lost, erases_others=erases_others)
+            if plan.is_whole and not moved:
+                files += self._annexes(db, [plan.state.item], erases_others=erases_others)
+            return files, self.retracting.remembering(db, plan.state.item) if plan.is_whole else None
 
-    async def _carry_out(self, one: _Deletion, request: RetractRequest) -> list[RetractedItem]:
-        """Store a deletion, and plan it again if it is overtaken."""
-        plans = [one.plan]
+        files, remember = await self._store.read(read)
+        return await self.erasing.write(plan, remember, _acts(files)), [outcome for outcome, _ in files]
+
+    async def _carry_out(
+        self, one: _Target, request: RetractRequest, files: dict[str, AttachmentOutcome]
+    ) -> list[RetractedItem]:
+        """Store a deletion, and plan it again if it is overtaken. Add the fates of its files to `files`."""
+        plans, erases = [one.plan], order_of(request) is Order.ERASE
 
         async def write() -> list[RetractedItem]:
             plan = plans.pop() if plans else await self._store.read(one.plan_again)
@@ -208,20 +223,15 @@ class Deleting:
                 return []  # The second search reports the words that stay.
             if plan is None or plan.act is not one.plan.act:
                 raise Overtaken(f"{one.title!r} has just changed")
-            if plan is not one.plan:
-                await self.after_drop(plan.lost, erases_others=order_of(request) is Order.ERASE)
-            return [await self._write(replace(one, plan=plan), dry_run=request.dry_run)]
+            losses, written = await self._store.read(partial(losses_of, records=plan.dropped)), None
+            if not request.dry_run:
+                written, outcomes = await self.erase(plan, erases_others=erases, moved=request.moved)
+                files.update((outcome.id, outcome) for outcome in outcomes)
+            return [self._told(one, plan, losses, written)]
 
         return await replanning(write)
 
-    async def _write(self, one: _Deletion, *, dry_run: bool) -> RetractedItem:
-        plan, written = one.plan, None
-        losses = await self._store.read(lambda db: losses_of(db, plan.dropped))
-        if not dry_run:
-            remembering = partial(self.retracting.remembering, item=plan.state.item)
-            written = await self.erasing.write(
-                plan, await self._store.read(remembering) if plan.is_whole else None
-            )
+    def _told(self, one: _Target, plan: Erasure, losses: Losses, written: Record | None) -> RetractedItem:
         return RetractedItem(
             one.ref,
             one.title,
@@ -237,13 +247,13 @@ class Deleting:
 
     def _plan(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
-    ) -> tuple[list[_Deletion], list[Retractable], list[str]]:
+    ) -> tuple[list[_Target], list[Retractable], list[str]]:
         """Sort the targets of a delete request into those to trash or erase, and those to retract.
 
         The third list has warnings about items whose history stays in the place that they moved from.
         """
         view = self._publisher.people
-        deletions: dict[str, _Deletion] = {}
+        deletions: dict[str, _Target] = {}
         retracted: list[Held] = []
 
         def plan_whole(db: sqlite3.Connection, held: Held) -> Erasure | None:
@@ -260,7 +270,7 @@ class Deleting:
                 return
             ref = cid_text(state.item if record.is_item else name_of(record))
             title = record.body.text if isinstance(record.body, Comment) else state.wording.title
-            deletions[ref] = _Deletion(ref, title, plan, partial(plan_whole, held=held))
+            deletions[ref] = _Target(ref, title, plan, partial(plan_whole, held=held))
 
         for ref in request.items:
             check_certain(db, ref)
@@ -273,7 +283,7 @@ class Deleting:
             )
             if order_of(request) is Order.ERASE and held.record.is_item and is_one:
                 plan, name = partial(plan_version, held=held), exact_ref(held.record)
-                deletions[name] = _Deletion(name, body_of(held.record).title, plan(db), plan)
+                deletions[name] = _Target(name, body_of(held.record).title, plan(db), plan)
             else:
                 check_whole(ref)
                 add(held)
@@ -297,24 +307,23 @@ class Deleting:
 
     def _orphans(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
-    ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
-        """Find the attachments that become unused when the versions `dropped` are deleted.
-
-        Each comes with a message, and with a plan to erase it, a version to retract, or None to keep it.
-        """
+    ) -> list[_File]:
+        """Find the attachments that become unused when the versions `dropped` are deleted."""
         view = self._publisher.people
 
-        def decide(state: ItemState) -> tuple[AttachmentOutcome, Erasure | Held | None]:
+        def decide(state: ItemState) -> _File:
             told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
             gone = told("retracted", "is erased with the last version that showed it")
             if not is_only_attached(db, state):
                 return told(
                     "kept", "stays, because it may have been published by itself; no version shows it"
                 ), None
+            premises = (same_heads(state), no_new_links(db, state.item))
             if is_own(state, view.me) and not is_joint(db, view, state):
-                return gone, current_version(db, state.item)
+                return gone, replace(self.retracting.draft(db, state.item, state.audience), premises=premises)
             if erases_others and is_admin(state, view):
-                return gone, erase_item(db, state)
+                plan = erase_item(db, state)
+                return gone, replace(plan, premises=(*plan.premises, *premises))
             return told(
                 "kept", "stays, although no version shows it; its author or an admin can erase it"
             ), None
@@ -322,11 +331,9 @@ class Deleting:
         orphans = orphaned_attachments(db, [one for one in dropped if one.is_item])
         return [decide(state) for state in orphans if not state.ended]
 
-    def _annexes(
-        self, db: sqlite3.Connection, pages: Sequence[Cid], *, erases_others: bool
-    ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
+    def _annexes(self, db: sqlite3.Connection, pages: Sequence[Cid], *, erases_others: bool) -> list[_File]:
         """Decide on the files with the earlier signatures and comments of pages that are deleted whole."""
-        view, found = self._publisher.people, list[tuple[AttachmentOutcome, Erasure | Held | None]]()
+        view, found = self._publisher.people, list[_File]()
         for held in (one for page in pages for one in annexes_of(db, page)):
             state = state_of(db, held.record.item_id)
             told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
@@ -334,21 +341,17 @@ class Deleting:
             if erases_others and is_admin(state, view):
                 found.append((told(RETRACTED, "is erased with its page"), erase_item(db, state)))
             elif state.circle and is_own(state, view.me) and (is_admin(state, view) or not is_proof):
-                found.append((told(RETRACTED, "is deleted with its page"), held))
+                retraction = self.retracting.draft(db, state.item, state.audience)
+                found.append((told(RETRACTED, "is deleted with its page"), retraction))
             else:
                 why = "an admin can erase it" if state.circle else "it is your private copy"
                 found.append((told("kept", f"stays; {why}"), None))
         return found
 
-    async def _delete_orphans(
-        self, orphans: Sequence[tuple[AttachmentOutcome, Erasure | Held | None]]
-    ) -> None:
-        # An annex may be an orphan too.
-        for act in {outcome.id: act for outcome, act in orphans}.values():
-            if isinstance(act, Erasure):
-                await self.erasing.write(act)
-            elif act is not None:
-                await self.retracting.alone(act)
+
+def _acts(files: Iterable[_File]) -> list[Deletion]:
+    # An annex may be an orphan too.
+    return list({outcome.id: act for outcome, act in files if act}.values())
 
 
 def _new_item(db: sqlite3.Connection, done: RetractedItem) -> str | None:

@@ -27,10 +27,11 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import local_hrefs, named_item
 from pknd.library.publishing.attachments import MARKUP
+from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
 from pknd.library.publishing.web_pages import WebPage
-from pknd.library.references import find_item
+from pknd.library.references import find_item, find_with_state
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
 from pknd.library.sources.publish import Unchanged, prepare
@@ -59,7 +60,7 @@ class WithFiles:
     notes: tuple[str, ...] = ()
 
     async def publish_files(self) -> None:
-        # Called after the edit itself is published.
+        # A version takes its files into its commit. Those of a suggestion or a hidden comment follow here.
         for upload in self.uploads:
             await upload.publish()
 
@@ -76,6 +77,7 @@ class Attaching:
     async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
         """Prepare a file as a signed attachment, without storing it yet."""
         publisher, view = self._publisher, self._publisher.people
+        page = [goes_on((await self._store.read(partial(find_with_state, typed=item)))[1])] if item else []
         if request.audience is None and item is not None:
             # If another person's item has a secret list of readers, only that person gets the file.
             audience = await self._store.read(partial(self._audience, item=item))
@@ -90,9 +92,7 @@ class Attaching:
         _, made = ready
         captured = made.draft.captured
         warnings = tuple(f'"{captured.name}": {said}' for said in captured.warnings if audience != PRIVATE)
-        return Upload(
-            cid_text(made.record.id), _size(made.record), partial(publisher.commit, [made]), warnings
-        )
+        return Upload(cid_text(made.record.id), _size(made.record), publisher.defer(made, *page), warnings)
 
     def _audience(self, db: sqlite3.Connection, item: str) -> str:
         held, view = find_item(db, item), self._publisher.people

@@ -22,6 +22,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.markdown import heading_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
+from pknd.library.publishing.premises import Premise, goes_on
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next, origin_of
 from pknd.library.references import exact_ref, find_item, find_record
@@ -50,6 +51,7 @@ class Merging:
     numbers: dict[Cid, int]  # the version numbers of `own`, as in `pkn history`
     plan: MergePlan[Cid]
     base: Item | None  # the nearest common ancestor of `own`
+    premises: tuple[Premise, ...]
 
     @property
     def versions(self) -> tuple[Held, ...]:
@@ -112,6 +114,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
         {one.record.id: number_of(db, one.record) for one in own},
         plan_in(ancestry, [one.record.id for one in merged], lambda cid: (time_of(db, cid) or 0, cid)),
         history.base_of([one.record.id for one in own]),
+        tuple(goes_on(state_of(db, one.record.item_id), one.record.id) for one in merged),
     )
 
 
@@ -171,7 +174,8 @@ def merged_draft(
     )
     draft = draft_next(merging.state, record, captured, replaced_with(db, [one.record.id for one in own]))
     links = (*draft.fields.links, *(one.record.item_id for one in merging.others))
-    return replace(draft, audience=merging.audience).stating(links=tuple(dict.fromkeys(links))), notes
+    draft = replace(draft, audience=merging.audience, premises=merging.premises)
+    return draft.stating(links=tuple(dict.fromkeys(links))), notes
 
 
 def _written_from(held: Held) -> tuple[Cid, ...]:

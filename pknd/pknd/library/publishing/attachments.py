@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
+from pknd.library.publishing.premises import Premise, no_new_links, same_heads
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -40,6 +41,8 @@ class Attachment:
     now: str | None  # the future audience; None if the file is deleted too
     notes: tuple[Held, ...] = ()  # the notes that still embed the file
     is_standalone: bool = False  # the file may be an item in its own right, so it is left alone
+    pages: frozenset[Cid] = frozenset()  # the deleted items that show it
+    premises: tuple[Premise, ...] = ()
 
     @property
     def audience(self) -> str:
@@ -70,16 +73,20 @@ def attachments_of(
             if not _came_with(db, cid, item, own[0].item_id):
                 found[cid] = Attachment(held, item, audience, is_standalone=True)
                 continue
+            linking = (*backlinks(db, cid, most=_MOST_NOTES), *_trashed_notes(db, cid))
             notes = tuple(
                 one
-                for one in (*backlinks(db, cid, most=_MOST_NOTES), *_trashed_notes(db, cid))
+                for one in linking
                 if one.record.item_id not in gone and _counts(one.record, audience, people)
             )
             showing = {one.record.audience or PUBLIC for one in notes} | (
                 {needed[cid]} if cid in needed else set()
             )
             now = _narrowed(audience, showing, people) if showing else None
-            found[cid] = Attachment(held, item, now, notes)
+            pages = frozenset({own[0].item_id, *(one.record.item_id for one in linking)} & gone)
+            pages = pages.union(*(found[one].pages for one in pages if one in found))
+            premises = (same_heads(state_of(db, cid)), no_new_links(db, cid))
+            found[cid] = Attachment(held, item, now, notes, pages=pages, premises=premises)
             if now is None:
                 gone.add(cid)
                 waiting.append(cid)

@@ -27,7 +27,7 @@ from pknd.library.publishing.premises import Premise
 from pknd.library.versions.editors import check_may_edit
 from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.read_only import check_writer
-from pknd.social.circles.section_checks import check_not_waiting
+from pknd.social.circles.section_checks import check_not_waiting, waiting_words
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.former_readers import earlier_keys
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, current_epoch
@@ -198,6 +198,15 @@ class Gate:
             check_not_waiting(db, view, audience)
             key, self.has_changed_team = TeamWriter(db, self._env, audience).key(), True
         return key
+
+
+def check_writable(view: PeopleView, audience: str) -> None:
+    """Refuse a version that the gate would refuse, before other records are planned around it."""
+    if name_in(audience) and audience not in view.circles:
+        raise _not_a_member(audience)
+    if due := view.due.get(audience):
+        raise DomainError(ErrorCode.CONFLICT, waiting_words(view, view.circles[audience], due))
+    check_writer(view, audience)
 
 
 def _not_a_member(audience: str) -> DomainError:

@@ -19,6 +19,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.states import state_of
@@ -84,6 +85,18 @@ def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], obj
 def same_remarks(db: sqlite3.Connection, item: Cid) -> Premise:
     query = f"SELECT id FROM record WHERE item = ? AND {REMARKS}"  # noqa: S608
     return same_result(db, lambda db: set(db.execute(query, (item,))))
+
+
+def no_new_links(db: sqlite3.Connection, file: Cid) -> Premise:
+    """Expect that no further item shows a file."""
+    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND head"  # noqa: S608
+    planned = set(db.execute(query, (file,)))
+
+    def check(later: sqlite3.Connection) -> None:
+        if not planned.issuperset(later.execute(query, (file,))):
+            raise Overtaken("a page has just begun to show one of its files")
+
+    return check
 
 
 def same_source(path: Path, *known: Source | None) -> Premise:

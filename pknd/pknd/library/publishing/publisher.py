@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
-from dataclasses import replace
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Concatenate, ParamSpec
+from weakref import WeakValueDictionary
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED, MOVED
 from pkn_protocol.records.batches import BATCH
 from pkn_protocol.records.cbor import Value
@@ -36,12 +38,11 @@ from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
-from pknd.library.publishing.gate import Along, Gate, UnsignedRecord, expect_added, sign_draft
+from pknd.library.publishing.gate import Along, Gate, UnsignedRecord, check_writable, expect_added, sign_draft
 from pknd.library.publishing.next_version import version_time, with_lasting
 from pknd.library.publishing.premises import Overtaken, Premise, replanning
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
-from pknd.social.circles.read_only import check_writer
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
@@ -147,6 +148,11 @@ class Made:
     on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
 
 
+@dataclass
+class _Deferred:
+    file: Made
+
+
 class Publisher:
     """Service that signs the user's records, stores them and announces them to peers."""
 
@@ -166,6 +172,8 @@ class Publisher:
         self._announce = announce  # called with records once they are on disk
         self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
+        # Weak, so that the files of a refused text are forgotten.
+        self._waiting = WeakValueDictionary[Cid, _Deferred]()
 
     async def publish(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
         """Sign, store and announce drafts. Return when all are on disk.
@@ -229,7 +237,7 @@ class Publisher:
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
-        check_writer(self.people, draft.audience)  # A reader need not wait for the gate's refusal.
+        check_writable(self.people, draft.audience)
         if self._would_reveal(draft):
             draft = replace(draft, hides_as_before=True)
             [analysed] = analyse_items([wording_of(draft.content, self.default_lang)])
@@ -280,6 +288,10 @@ class Publisher:
         check raises DomainError and stores nothing. With `refused`, such a version alone is left out.
         """
         env, made = self._env, [one for one in records if isinstance(one, Made)]
+        if not premises and any(one.draft.item and not one.draft.premises for one in made):
+            raise ValueError("a later version needs premises")
+        linked = {cid for one in made for cid in body_of(one.record).links} if self._waiting else ()
+        made += [waiting.file for cid in linked if (waiting := self._waiting.get(cid))]
         for plan in filter(None, (one.plan for one in made)):
             # Write and sync large blocks in a separate thread, so as not to block the shared writer.
             for cid, block in plan.blocks:
@@ -314,11 +326,23 @@ class Publisher:
             return gate, stored
 
         gate, stored = await env.store.write(work)
+        for cid in linked:
+            self._waiting.pop(cid, None)
         if gate.has_changed_team:
             await self._people.circles_changed(())
         if gate.travelling:
             self._announce(gate.travelling)
         return stored
+
+    def defer(self, file: Made, *premises: Premise) -> Callable[[], Awaitable[None]]:
+        """Let a file join the commit of a version that links to it. The result commits it if none has."""
+
+        async def commit() -> None:
+            if self._waiting.pop(deferred.file.record.id, None):
+                await self.commit([file], *premises)
+
+        self._waiting[file.record.id] = deferred = _Deferred(file)
+        return commit
 
     async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[UnsignedRecord]]) -> None:
         """Commit the records that `plan` drafts, and plan again if they are overtaken."""

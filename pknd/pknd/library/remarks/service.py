@@ -40,7 +40,7 @@ from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.premises import Overtaken, goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
@@ -379,7 +379,14 @@ class Remarks:
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises
         )
-        [(record, _)] = await self._publisher.commit([draft])
+        try:
+            [(record, _)] = await self._publisher.commit([draft])
+        except Overtaken:
+            if kind != "share":
+                await self._env.store.read(
+                    lambda db: self._check_readers(db, "", held, ())
+                )  # names new readers
+            raise
         told = self.told(record, held)
         if isinstance(body, Comment):
             check = partial(comment_warnings, view=self._people.view, about=held.record, text=own_words(body))

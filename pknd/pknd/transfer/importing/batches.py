@@ -229,7 +229,8 @@ class BatchWriter:
         def refused(version: Made, error: DomainError) -> None:
             number = next(number for number, one in made.items() if one is version)
             self.done.failed[number] = failure(self._plans[number].file.path, error)
-            del made[number]
+            if made.pop(number).draft.item is None:
+                self._survey.items.pop(number, None)
 
         def along(db: sqlite3.Connection) -> None:
             if self._run is not None:

@@ -118,8 +118,11 @@ async def _write_comments(
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.
         except DomainError as error:
             problems.append(f"a comment by {comment.author} was not imported: {error.message}")
-    for first in resolved:
-        await publisher.commit([draft(body=Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED))])
+    try:
+        if marks := [draft(body=Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED)) for first in resolved]:
+            await publisher.commit(marks)
+    except DomainError as error:
+        problems.append(f"its resolved threads are open: {error.message}")
     return problems
 
 

@@ -27,6 +27,7 @@ from pknd.storage.store.records.lookup import get
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.folders import imported, write
+from tests.support.forging import publish_unplanned
 from tests.support.inside import until_so
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import browser_of
@@ -278,7 +279,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         first = found.record
         text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
         forged = draft_next(first_state(first), first, text, (first.id,))
-        await ben.daemon.library.publisher.publish([forged.stating(cleaned=ben.env.now())])
+        await publish_unplanned(ben.daemon, [forged.stating(cleaned=ben.env.now())])
         await settle(20)
         assert await text_of(cy.daemon, item) == "Nonsense.\n"
         [draft] = await drafts(cy)

@@ -33,12 +33,13 @@ from pknd.social.circles.roles import Roles
 from pknd.social.trust.own_circles import granted_devices
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.social.circles import epochs_of
-from tests.support.audience_changes import PICTURE, change_audience, imported
+from tests.support.audience_changes import PICTURE, change_audience, imported, lists
 from tests.support.authoring import seen, text_of
 from tests.support.links import on_disk
+from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sharing import keys_at, rows
-from tests.support.wiki import CIRCLE, Member, change, drafts, erase, wiki
+from tests.support.wiki import CIRCLE, Member, change, drafts, erase, page, wiki
 
 TEXT = "# Wifi\n\nFirst line.\n\nThe key is hunter22 today.\n\nLast line.\n"
 TYPED = TEXT.replace("First", "Zebra")
@@ -119,8 +120,20 @@ async def _import(at: Scene) -> bool:
     return not summary.failed
 
 
-async def _attach(at: Scene) -> None:
-    await (await at.library.items.attaching.upload(at.file("Zebra.svg", PICTURE))).publish()
+async def _attach(at: Scene) -> str:
+    upload = await at.library.items.attaching.upload(at.file("Zebra.svg", PICTURE), at.item)
+    await change(at.ann, at.item, "First line.", f"![](pkn:{upload.item})")
+    assert (await seen(at.ann.daemon, upload.item)).have_payload  # No act can come between the two.
+    await upload.publish()
+    return upload.item
+
+
+async def _share_file(at: Scene) -> None:
+    await (await at.library.items.attaching.upload(at.file("Zebra.svg", PICTURE), at.item)).publish()
+
+
+async def _convert(at: Scene) -> None:
+    await at.library.items.publish(replace(at.file("zebra.html", "<p>Zebra</p>"), kind=Kind.PAGE))
 
 
 async def _fork(at: Scene) -> None:
@@ -147,6 +160,8 @@ ADDING: dict[str, Act] = {
     "file": lambda at: at.library.items.publish(at.file("wifi.md", TYPED)),
     "import": _import,
     "attachment": _attach,
+    "early file": _share_file,
+    "conversion": _convert,
     "edit": lambda at: change(at.ann, at.item, "First", "Zebra"),
     "title": lambda at: at.library.items.edit(at.item, EditRequest(title="Zebra")),
     "merge": lambda at: at.library.editing.merge(at.item, MergeRequest(text=TYPED), timeout_s=5),
@@ -161,6 +176,7 @@ ADDING: dict[str, Act] = {
 WRITERS: dict[str, Act] = ADDING | {
     "tag": lambda at: at.library.remarks.tag(at.item, TagRequest(add=("hunter22",))),
     "signature": lambda at: at.library.sign_offs.sign(at.item, SignRequest()),
+    "join": lambda at: at.library.sign_offs.approve(at.item, SignRequest()),
     "move": lambda at: change_audience(at.ann.daemon, at.item, "private"),
     "widening": lambda at: change_audience(at.ann.daemon, at.item, "public"),
     "erasure": lambda at: erase(at.ann, "hunter22"),
@@ -168,7 +184,7 @@ WRITERS: dict[str, Act] = ADDING | {
     "trash": lambda at: at.library.items.retract(at.item, trash=True),
     "deletion": lambda at: at.library.items.retract(at.item),
 }
-BEFORE: dict[str, Act] = {"merge": _fork, "accepting": _suggest}
+BEFORE: dict[str, Act] = {"merge": _fork, "join": _fork, "accepting": _suggest}
 OVERTAKERS: dict[str, Act] = {
     "untrust": lambda at: at.ann.daemon.social.people.untrust("Ben"),
     "removal": lambda at: at.ann.daemon.social.circles.remove(CIRCLE, CircleRequest(("Ben",), yes=True)),
@@ -176,9 +192,9 @@ OVERTAKERS: dict[str, Act] = {
     "move": WRITERS["move"],
     "edit": lambda at: change(at.ann, at.item, "Last", "Okapi"),
 }
-# Only teams have these three, and one daemon's moves wait for each other.
+# Only teams have these four, and one daemon's moves wait for each other.
 IMPOSSIBLE = {
-    *product(("signature", "erasure", "trash"), ["untrust"]),
+    *product(("signature", "join", "erasure", "trash"), ["untrust"]),
     ("move", "move"),
     ("widening", "move"),
 }
@@ -219,7 +235,7 @@ async def test_an_overtaken_write_loses_and_reveals_nothing(
             assert is_saved
             assert keys_at(at.ben).isdisjoint(key for _, key in rows(at.ann, _SEALED) - earlier)
         elif overtaker == "edit":
-            assert is_saved == (writer != "deletion")
+            assert is_saved == (writer not in ("deletion", "join"))
             assert "Okapi" in (await text_of(at.ann.daemon, at.item) or "")
         elif overtaker == "move":
             assert "Last line." in words
@@ -249,6 +265,46 @@ async def test_a_colleagues_act_overtakes_an_edit(tmp_path: Path, overtaker: str
 
         edit = at.ben.daemon.library.items.edit(at.item, EditRequest(text=TYPED, suggest=suggest))
         assert await race(at.ben, edit, overtake) == (suggest and overtaker == "reader")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("writer", ["deletion", "move", "old versions"])
+@pytest.mark.parametrize("is_same_page", [False, True])
+async def test_a_file_stays_with_the_edit_that_shows_it(
+    tmp_path: Path, writer: str, is_same_page: bool
+) -> None:
+    async with scene(tmp_path) as at:
+        shown = f"![](pkn:{await _attach(at)})"
+        await change(at.ann, at.item, shown, "No picture.")
+        item = at.item if is_same_page else await page(at.ann, "# Other\n\nLast line.\n")
+        await race(at.ann, WRITERS[writer](at), lambda: change(at.ann, item, "Last line.", shown))
+        assert [file.name for file in (await seen(at.ben.daemon, item)).linked] == ["Zebra.svg"]
+
+
+@pytest.mark.slow
+async def test_a_yes_to_a_move_is_none_to_a_copy(tmp_path: Path) -> None:
+    async with scene(tmp_path) as at:
+
+        async def overtake() -> None:
+            await change(at.ben, at.item, "Last", "Okapi")
+            await settle()
+
+        assert not await race(at.ann, WRITERS["move"](at), overtake)
+        await lists(at.ann.daemon, f"Wifi:{CIRCLE}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("overtaker", "button"), [("erasure", "Try again"), ("move", "to the new readers")])
+async def test_the_browser_gives_back_a_comment_without_its_quote(
+    tmp_path: Path, overtaker: str, button: str
+) -> None:
+    async with scene(tmp_path) as at, browser_of(at.ann.daemon) as browser:
+
+        async def comment() -> None:
+            _, form = await browser.send(f"/items/{at.item}/comments", text="Zebra", quote="is hunter22")
+            assert "Zebra" in form and button in form and "hunter22" not in form
+
+        await race(at.ann, comment(), partial(OVERTAKERS[overtaker], at))
 
 
 @pytest.mark.slow

@@ -20,6 +20,7 @@ from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.audiences import find_audience
 from tests.support.audience_changes import change_audience, write
 from tests.support.authoring import TEXT, friends, has_states, reads, refused, seen
+from tests.support.forging import publish_unplanned
 from tests.support.inside import Inside
 from tests.support.page import browser_of
 from tests.support.settling import settle
@@ -104,7 +105,7 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
         join = UnsignedVersion(captured, team, parse_cid(item), tuple(map(parse_cid, bases))).stating(
             joined=True
         )
-        await ann.library.publisher.publish([join])
+        await publish_unplanned(ann, [join])
         assert (len(merged.shown), len((await seen(ann, item)).verdicts)) == (2, 1)
         await ann.library.items.edit(item, EditRequest(text="Other."))
         assert (await seen(ann, item)).verdicts == ()

@@ -39,7 +39,7 @@ from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.circles.roles import Roles
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen
-from tests.support.forging import key_of, write_record
+from tests.support.forging import key_of, publish_unplanned, write_record
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.old_wiki import signed_pages
@@ -118,7 +118,7 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
             draft = UnsignedVersion(replace(captured, kind=ItemKind.PAGE), audience, version, heads).stating(
                 joined=True
             )
-            await ben.daemon.library.publisher.publish([draft])
+            await publish_unplanned(ben.daemon, [draft])
             await settle()
             standing = (await seen(ann.daemon, item)).sign_offs
             assert standing and standing.approval and standing.approval.text.is_current is counts

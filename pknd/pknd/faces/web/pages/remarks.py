@@ -18,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.library.publishing.premises import Overtaken
 from pknd.library.remarks.seen_readers import ReadersChangedError
 
 
@@ -61,7 +62,8 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
             raise
         # A section may wait for a removal. The text must outlast that.
         kept = {name: field(fields, name) for name in ("edit", "reply_to", "onward")}
-        if quote := field(fields, "quote"):
+        # An erasure may have overtaken the quote.
+        if (quote := field(fields, "quote")) and not isinstance(error, Overtaken):
             # The words may be the reason. Without their place they are an ordinary part of the comment.
             fields = {"text": f"“{' '.join(quote.split())}”\n\n{field(fields, 'text')}"}
         reason, text = error.line(), field(fields, "text")
@@ -129,11 +131,24 @@ async def _share(sent: web.Request) -> web.StreamResponse:
     request = ShareRequest(
         field(fields, "to") or "trusted", field(fields, "note").strip(), field(fields, "onward") == "yes"
     )
-    shared = await face.library.referrals.share(ref, request)
+    try:
+        shared = await face.library.referrals.share(ref, request)
+    except Overtaken as error:
+        return _overtaken(sent, error, request.note)
     if shared.kind == Kind.QUESTION:
         return go_to(f"/items/{ref}")
     # An entry of a feed has become an item of its own.
     return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
+
+
+def _overtaken(sent: web.Request, error: Overtaken, text: str) -> web.StreamResponse:
+    """Give back the words of a refused share or verdict. They are no comment, so no button sends them."""
+    if not text:
+        raise error
+    ref = sent.match_info["item"]
+    return sent.app[FACE].render(
+        sent, "comment_refused.html", status=409, ref=ref, kept={}, reason=error.line(), text=text
+    )
 
 
 async def _verdict(request: web.Request) -> web.StreamResponse:
@@ -151,6 +166,8 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         if not wanted.text:
             raise
         return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
+    except Overtaken as error:
+        return _overtaken(request, error, wanted.text)
     return go_to(f"/items/{written.item}")
 
 
