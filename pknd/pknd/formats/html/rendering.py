@@ -7,6 +7,7 @@ limited time, ends the process, and shows the text as it was written. What comes
 
 from __future__ import annotations
 
+import gc
 import html
 import json
 import re
@@ -397,4 +398,7 @@ _MARKDOWN = _markdown()
 
 
 if __name__ == "__main__":
+    # A long table has many tokens, and each collection would go through them and all modules again.
+    gc.freeze()
+    gc.set_threshold(100_000)
     Pipes.to_daemon().serve(_answer)

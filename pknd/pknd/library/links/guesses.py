@@ -20,6 +20,8 @@ _MOST_SPELLINGS = 100
 
 def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:
     """Guess which of `items` each link points to, by comparing names. Skip links with no clear match."""
+    if not items:
+        return {}
     names, ids = Names(), list(items)
     members: dict[str, list[Cid]] = {}
     for cid, item in items.items():

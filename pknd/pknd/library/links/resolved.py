@@ -42,6 +42,8 @@ class Links:
         self._missing = {link_key(href): address for href, address in (missing or {}).items()}
         self._linked = {one.id: one for one in linked}
         self._targets = {link_key(href): item for href, item in targets.items()}
+        self.quoted: set[Linked] = set()
+        """The items whose titles `in_place` has put into the text."""
 
     def item(self, href: str) -> str | None:
         """Return the id of the item that a link leads to, if any."""
@@ -70,15 +72,17 @@ class Links:
     def _link(self, link: re.Match[str]) -> str:
         """Rewrite one HTML link for display. A broken link gets a tooltip that explains the problem."""
         href, rest, words = link.groups()
+        plain = html.unescape(href)
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in words and (target := self._linked.get(address[1])):
-                words = html.escape(target.title)
+                words = self._quote(target)
             href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
-        elif link_key(plain := html.unescape(href)) in self._missing:
+        elif self._missing and link_key(plain) in self._missing:
             more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
             rest += f' title="This page does not exist yet{more}."'
-        elif self._explains and self._is_trashed(plain):
-            rest += ' title="This page is in the trash."'
+        elif self._explains and (item := self._targets.get(link_key(plain.strip()))):
+            if item != self._own and item not in self._linked:
+                rest += ' title="This page is in the trash."'
         elif self._explains and name_in_link(plain) and not self.item(plain):
             if plain.startswith("[["):
                 rest += ' title="It has not arrived yet, or it is not shared with you."'
@@ -86,9 +90,9 @@ class Links:
                 rest += ' title="This path leads to no page or file that you can read."'
         return f'<a href="{href}"{rest}>{words}'
 
-    def _is_trashed(self, href: str) -> bool:
-        item = self._targets.get(link_key(href.strip()))
-        return item not in (None, self._own) and item not in self._linked
+    def _quote(self, target: Linked) -> str:
+        self.quoted.add(target)
+        return html.escape(target.title)
 
     def _embedded(self, picture: re.Match[str]) -> str:
         source, words = picture.groups()
@@ -105,7 +109,7 @@ class Links:
             )
         if target.media_type in PICTURES:
             return picture[0]
-        words = words or html.escape(target.title)
+        words = words or self._quote(target)
         if tag := player_of(target.media_type):
             return f'<{tag} src="{source}" title="{words}"></{tag}>'
         return f'<a href="{source}">{words}</a>'

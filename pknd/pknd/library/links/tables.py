@@ -63,9 +63,9 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str, scan: Scan = l
     ):
         return {}
     hrefs = local_hrefs(scan(text))
-    found = _for_any_reader(db, record, hrefs)
     table = _table(db, record) if hrefs else {}
-    entries = {href: table.get(link_key(href)) for href in hrefs}
+    entries = _entries(table, hrefs)
+    found = _for_any_reader(db, record, table, entries)
     if unstated := [href for href in hrefs if entries[href] is None and named_item(href) is None]:
         is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
         if is_full:
@@ -165,7 +165,7 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
         and table.get(key := link_key(href)) != _short(target)
         and (key in table or TRUNCATED not in table)
     ]
-    found = _for_any_reader(db, record, list(wanted)) if doubted else {}
+    found = _for_any_reader(db, record, table, _entries(table, wanted)) if doubted else {}
     # After an audience change a note links to the copy of an attachment that its readers have.
     return any(found.get(href) not in (wanted[href], *later_items(db, Cid(wanted[href]))) for href in doubted)
 
@@ -212,10 +212,11 @@ def _kept_targets(
     """
     # Entries stay also where this machine does not hold their items.
     table = _table(db, record)
-    kept = {href: table[key] for href in rest if (key := link_key(href)) in table}
+    entries = _entries(table, hrefs)
+    kept = {href: entry for href in rest if (entry := entries[href])}
     # A guess reads all linked items, and needs all links.
     resolved = _for_any_reader(
-        db, record, hrefs if len(kept) < len(rest) and (guesses or not table) else list(kept)
+        db, record, table, entries if len(kept) < len(rest) and (guesses or not table) else kept
     )
     if guesses and TRUNCATED in table:
         resolved = _by_namesakes(db, record, [href for href in rest if href not in kept]) | resolved
@@ -292,16 +293,20 @@ def _live_namesakes(
     return {href: one.item for href in hrefs if (one := titles.find(href)) and one.is_current}
 
 
-def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
-    table = _table(db, record) if hrefs else {}
+def _entries(table: Mapping[bytes, bytes], hrefs: Iterable[str]) -> dict[str, bytes | None]:
+    return {href: table.get(link_key(href)) for href in hrefs}
+
+
+def _for_any_reader(
+    db: sqlite3.Connection, record: Record, table: Collection[bytes], entries: Mapping[str, bytes | None]
+) -> dict[str, Cid]:
     found: dict[str, Cid | None] = {}
-    entries = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
-    items = target_items(db, record, entries.values())
-    for href in hrefs:
+    hrefs, items = list(entries), target_items(db, record, filter(None, entries.values()))
+    for href, entry in entries.items():
         if (item := named_item(href)) is not None:
             found[href] = present_id(db, item)
-        elif href in entries:
-            found[href] = items.get(entries[href])
+        elif entry:
+            found[href] = items.get(entry)
     if unstated := [href for href in hrefs if href not in found]:
         paths = {href: path_in(href) for href in hrefs}
         stated = {paths[href]: item for href, item in found.items()}

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import sqlite3
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 import cbor2
 
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.values import value_class
 from pknd.base import log
@@ -63,14 +63,20 @@ class Renderings:
         return found
 
     async def keep(
-        self, inputs: bytes, made: Rendering, item: ItemDetail, embedded: Sequence[ItemDetail]
+        self,
+        inputs: bytes,
+        made: Rendering,
+        item: ItemDetail,
+        embedded: Sequence[ItemDetail],
+        quoted: Collection[Linked],
     ) -> None:
+        """Store a rendering. `quoted` are the linked items whose titles it shows."""
         cid, now = parse_cid(item.item), self._env.now()
 
         def write(db: sqlite3.Connection) -> None:
             db.execute("DELETE FROM rendering WHERE item = ?", (cid,))
             body = zlib.compress(cbor2.dumps([made.html, made.contents, made.embedded]))
-            sources = _sources(db, [item, *embedded])
+            sources = _sources(db, [item, *embedded], quoted)
             room, size = _room(db), len(body) + _ROW_BYTES * len(sources)
             if not sources or size > room:
                 return
@@ -88,7 +94,7 @@ class Renderings:
             log.failure("rendering.not_kept", error)
 
 
-def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail]) -> set[bytes]:
+def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collection[Linked]) -> set[bytes]:
     """List the items whose words may stand in some texts, or nothing if any was erased meanwhile."""
     query = (
         "SELECT 1 FROM record LEFT JOIN payload ON payload.record = record.rowid"
@@ -97,7 +103,7 @@ def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail]) -> set[bytes]:
     versions = {version for text in texts for version in (text.id, *text.shown)}
     if not all(db.execute(query, (parse_cid(version),)).fetchone() for version in versions):
         return set()
-    titles = {(parse_cid(one.id), one.title) for text in texts for one in text.linked}
+    titles = {(parse_cid(one.id), one.title) for one in quoted}
     current = current_items(db, {cid for cid, _ in titles})
     if any(cid not in current or current[cid].title != title for cid, title in titles):
         return set()

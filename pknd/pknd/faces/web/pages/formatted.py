@@ -12,7 +12,7 @@ from hashlib import blake2b
 
 from markupsafe import Markup
 
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.control.people import Trust
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -27,6 +27,7 @@ from pknd.formats.html.renderer import Makeshift, program_stamp
 from pknd.formats.html.tasks import with_buttons
 from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
+from pknd.library.links.resolved import Links
 from pknd.library.reading.renderings import Rendering
 from pknd.library.versions.unshown import unshown_in
 
@@ -55,15 +56,23 @@ async def formatted(
     inputs = (_inputs(item), bool(mark), buttons, remark, versions, item.mentions)
     slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
     is_stored = buttons and item.id in item.heads
-    known = slot.value or (await items.renderings.find(item.item, _digest(inputs)) if is_stored else None)
+    known, digest = slot.value, b""
+    if known is None and is_stored:
+        known = await items.renderings.find(item.item, digest := _digest(inputs))
     if known is None or not await _has_same_embeds(face, known):
         markup, read = await markup_of(face, item, item.media_type, tasks=mark), list[ItemDetail | None]()
         text = Text(item.item, item.title, with_remark(markup, remark), links_of_item(item))
         text = await with_embeds(face, text, item.audience, notes=read)
         notes = [note for note in read if note is not None]
+        quoted = set[Linked]()
+
+        def clean_part(part: str, links: Links) -> str:
+            html = clean(part, links)
+            quoted.update(links.quoted)
+            return html
 
         def finish() -> Rendering:
-            html = assembled(text, clean)
+            html = assembled(text, clean_part)
             if mark:
                 html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
             if item.conflicts and buttons:
@@ -77,7 +86,7 @@ async def formatted(
         if isinstance(markup, Makeshift) or len(notes) < len(read):
             return _as_markup(known)
         if is_stored:
-            await items.renderings.keep(_digest(inputs), known, item, notes)
+            await items.renderings.keep(digest or _digest(inputs), known, item, notes, quoted)
     size = len(written) + len(known.html) + _LINK_CHARS * (len(item.linked) + len(item.targets))
     return _as_markup(slot.keep(known, size))
 

@@ -76,7 +76,8 @@ def links_of_item(item: ItemDetail) -> Links:
 def links_key(item: ItemDetail) -> Hashable:
     """Return all that `links_of_item` depends on."""
     missing = _new_beside(item, item.missing_links)
-    return item.item, item.linked, tuple(item.targets.items()), tuple(missing.items())
+    linked = tuple((one.id, one.title, one.media_type) for one in item.linked)
+    return item.item, linked, tuple(item.targets.items()), tuple(missing.items())
 
 
 def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:

@@ -203,7 +203,7 @@ def _markdown_links(body: str) -> Iterator[FoundLink]:
     if "](" in body:
         for match in _INLINE.finditer(body):
             group = 1 if match[1] else 2
-            target = match[1] or _TITLE.sub("", match[2])
+            target = match[1] or (_TITLE.sub("", match[2]) if match[2].split()[1:] else match[2])
             begin = match.start(group)
             yield FoundLink(match.start(), _plain(target), begin, begin + len(target), LinkForm.INLINE)
     if "[[" in body:
