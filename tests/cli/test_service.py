@@ -116,9 +116,12 @@ def test_without_systemd_nothing_stays_behind(pkn: Pkn, tmp_path: Path, home: Pa
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
-def test_systemd_finds_no_fault_in_the_unit(tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", ["python", "O'Hara"])
+def test_systemd_finds_no_fault_in_the_unit(tmp_path: Path, name: str) -> None:
     file = tmp_path / "pknd.service"
-    file.write_text(unit(daemon_command(tmp_path / "notes & 5%"), tmp_path / "errors"))
+    program, *words = daemon_command(tmp_path / "notes & 5%")
+    (tmp_path / name).symlink_to(program)
+    file.write_text(unit([str(tmp_path / name), *words], tmp_path / "errors"))
     checked = subprocess.run(
         ["systemd-analyze", "--user", "--man=no", "verify", file],
         capture_output=True,

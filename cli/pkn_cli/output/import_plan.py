@@ -106,7 +106,7 @@ def _files(number: int) -> str:
 def _large(path: str) -> str | None:
     try:
         found = os.stat(path).st_size  # noqa: PTH116
-    except OSError:
+    except (OSError, UnicodeEncodeError):
         return None
     return size(found) if found >= _LARGE_BYTES else None
 

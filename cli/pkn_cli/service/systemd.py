@@ -68,6 +68,9 @@ class Systemd:
 
 def unit(command: Sequence[str], errors: Path) -> str:
     """Write the unit file for a command."""
+    if not set(command[0]).isdisjoint("'\"\\$"):
+        # systemd takes these in arguments, but not in the name of a program.
+        command = ["/usr/bin/env", *command]
     return _UNIT.format(
         command=" ".join(map(_quoted, command)), errors=_without_specifiers(str(errors)), in_use=_HOME_IN_USE
     )

@@ -13,6 +13,9 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.replies import CLOSE_SECONDS
 from pknd.network.channel.ports import PORT_TAKEN
 
+_ADDRESS_BYTES = 256 * 1024
+"""Room for the longest query in any script, also as a referrer. The search itself refuses a longer one."""
+
 
 async def listen(
     app: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
@@ -22,7 +25,14 @@ async def listen(
     Raises:
         DomainError: none of the ports can be had.
     """
-    runner = web.AppRunner(app, access_log=None, handler_cancellation=True, shutdown_timeout=CLOSE_SECONDS)
+    runner = web.AppRunner(
+        app,
+        access_log=None,
+        handler_cancellation=True,
+        shutdown_timeout=CLOSE_SECONDS,
+        max_line_size=_ADDRESS_BYTES,
+        max_field_size=_ADDRESS_BYTES,
+    )
     await runner.setup()
     try:
         for port in ports:

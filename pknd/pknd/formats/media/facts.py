@@ -69,6 +69,12 @@ class Facts:
     lost_words: tuple[str, ...] = ()
     lost_pictures: int | None = None
 
+    def title_of(self, name: str) -> str:
+        """Choose a file's title. One that was made from an older file may still state that one's."""
+        first = " ".join(self.text[:200].partition("\n")[0].split())
+        said, named = ([*filter(str.isalnum, one.casefold())] for one in (first, name.rpartition(".")[0]))
+        return first if self.title and said and said == named else self.title
+
     @property
     def warnings(self) -> tuple[str, ...]:
         """Warn the user of the parts that anybody with the file can uncover."""

@@ -42,7 +42,9 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
         return captured
     return replace(
         captured,
-        title=facts.title if facts.title and captured.title == captured.name else captured.title,
+        title=facts.title_of(captured.title)
+        if facts.title and captured.title == captured.name
+        else captured.title,
         dated=facts.dated if captured.dated is None else captured.dated,
         text=facts.text or None,
         missing_text=facts.missing_text,

@@ -219,7 +219,9 @@ class Importer:
         traces = request.keep_metadata or self._publisher.keep_metadata
         for at in range(0, len(files), _READ_AT_ONCE):
             part = files[at : at + _READ_AT_ONCE]
-            await asyncio.to_thread(self._env.store.read_now, partial(survey.read, paths=part))
+            await asyncio.to_thread(
+                self._env.store.read_now, partial(survey.read, files=self._env.store.files, paths=part)
+            )
             if not request.dry_run:
                 # Processes start while the other files are read.
                 await asyncio.to_thread(pool.expect, survey.new_chars * len(files) // (at + len(part)))
@@ -342,8 +344,12 @@ class Importer:
             plan = plan_file(
                 db, self._env.store.files, one.file, one.readers, one.source, one.noted, people, traces=traces
             )
+            if one.returns and one.source and one.source.digest == one.file.digest:
+                plan = replace(plan, is_same=True, is_fixed=True)
+            elif one.returns:
+                plan = replace(plan, is_erased=plan.is_erased and not one.returns.is_checked)
             # A follower does not open again what the user has closed.
-            if request.pages and not (survey.keeps and plan.before is not None):
+            elif request.pages and not (survey.keeps and plan.before is not None):
                 plan = as_page(db, plan)
             planned.add(one.number, plan, again=request.again)
             if plan.before is None and one.number in planned.new:
@@ -353,7 +359,9 @@ class Importer:
 
         def work(db: sqlite3.Connection) -> None:
             for one in survey.files.values():
-                if one.is_retracted or one.is_doubted:
+                if one.returns and one.returns.obstacle:
+                    planned.skipped.append(FileNote(shown(one.file.path), one.returns.obstacle))
+                elif one.is_retracted or one.is_doubted:
                     reason = "it was deleted in pkn" if one.is_retracted else DOUBTED
                     reason = _WITHDRAWN if one.is_withdrawn else reason
                     planned.skipped.append(FileNote(shown(one.file.path), reason))
@@ -361,7 +369,9 @@ class Importer:
                     add(db, one)
             # A file finds its item by the folder that it would get as a new one.
             placer = Placer(db, survey, request, people, self._env.now())
-            planned.placing = placer.plan(planned.new | planned.same)
+            planned.placing = placer.plan(
+                {at: one for at, one in (planned.new | planned.same).items() if not survey.files[at].returns}
+            )
             found = continue_items(
                 db,
                 survey,

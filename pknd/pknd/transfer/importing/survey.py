@@ -60,6 +60,7 @@ from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
 from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
+from pknd.transfer.importing.returning_files import Return
 from pknd.transfer.importing.sites import SCAFFOLDING, Sites
 from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.unfolded import Unfolded
@@ -103,6 +104,7 @@ class Surveyed:
     """It was taken back, and is not to come again unasked."""
     is_withdrawn: bool = False
     """It is an upload, and its item was moved to other readers. It counts as retracted."""
+    returns: Return | None = None
 
 
 @dataclass(slots=True)
@@ -147,7 +149,7 @@ class Survey:
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_elsewhere: dict[int, set[str]] = field(default_factory=dict)
 
-    def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
+    def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
         known = has_sources(db)
         waiting = deque(paths)
@@ -178,6 +180,10 @@ class Survey:
             has_past = not (is_uploaded(place) or is_teams)
             noted = source_at(db, place) if known else None
             source = noted if is_teams else None
+            returns = None
+            if (returning := self.teams.returning.get(path)) and self.people:
+                returns = returning.find(db, files, file, captured, noted, self.people)
+                source = returns.source if returns else source
             if known and has_past:
                 source = self._renamed(db, place) or source_of(db, file, self._taken)
             if source is not None and source.digest != file.digest:
@@ -204,12 +210,15 @@ class Survey:
                 source,
                 noted,
                 notes=notes_on(captured),
+                returns=returns,
             )
             if source is None and self.retracted is not None:
                 one.is_retracted = _was_retracted(db, file, captured) or any(
                     self.retracted.matching(captured.text)
                 )
-            if not has_past and (captured.name, captured.title) in self.withdrawn:
+            if returns and not source:
+                one.is_retracted = True
+            elif not (has_past or returns) and (captured.name, captured.title) in self.withdrawn:
                 one.is_retracted = one.is_withdrawn = True
             one.has_place = keeps_place(captured)
             is_note = _is_note(captured) and not self.unfolded.conversions.is_document(path)
@@ -229,7 +238,7 @@ class Survey:
                 self._taken.add(source.path)
                 self.items[number] = source.item
                 one.before = before
-                one.is_shown = one.is_shown and not is_standalone(db, source.item)
+                one.is_shown = one.is_shown and not returns and not is_standalone(db, source.item)
                 if is_kept_private(captured) and source.digest == file.digest and one.before:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
                     one.readers = replace(one.readers, stated=one.before)

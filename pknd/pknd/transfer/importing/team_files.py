@@ -18,6 +18,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.export_notes import with_fields
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.social.trust.view import PeopleView
+from pknd.transfer.importing.returning_files import ReturningFile
 from pknd.transfer.importing.unfolded import Unfolded
 
 _FOR_NO_TEAM = OmissionKind(
@@ -36,6 +37,8 @@ class TeamFiles:
 
     def __init__(self) -> None:
         self.listed: dict[Path, TeamFile] = {}
+        self.returning: dict[Path, ReturningFile] = {}
+        """The files that go back to the team that they came from."""
         self._folders: dict[Path, Path] = {}
         self._private: set[Path] = set()
 
@@ -58,6 +61,11 @@ class TeamFiles:
                     )
                 unfolded.omissions.add(_OPENED, index.name)
             for name, file in index.files.items():
+                if team and team.id == index.team:
+                    path = out.folder / name
+                    self.returning[path] = ReturningFile(
+                        path, team.id, file.item, out.origins.get(name), request.again
+                    )
                 # Each team gets pages of its own, so a second import takes nothing from the first.
                 out.keys[name] = key_of(file.item, team.id if team else PRIVATE)
                 self.listed[out.folder / name] = file
@@ -69,7 +77,7 @@ class TeamFiles:
 
     def capture(self, path: Path) -> Captured:
         """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
-        captured, fields = capture_file(path), self.listed[path].fields
+        captured, fields = capture_file(path, heeds_folders=False), self.listed[path].fields
         if captured.circle == EXPORTED_AUDIENCE:
             warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
             added = readers_of((), set(captured.tags) - set(fields.tags))

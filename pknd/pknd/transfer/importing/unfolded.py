@@ -92,7 +92,10 @@ class Unfolded:
     def request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
         folders = {shown(one.file): str(one.out.folder) for one in self.exports}
-        return replace(request, paths=tuple(folders.get(path, path) for path in request.paths))
+        paths = tuple(folders.get(path, path) for path in request.paths)
+        # A team's index lists its files, so none of them is clutter.
+        teams = (str(one.out.folder) for one in self.exports if one.out.team)
+        return replace(request, paths=paths, also=(*request.also, *teams))
 
     def all_omissions(self) -> Omissions:
         found = Omissions()

@@ -11,12 +11,17 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.exporting import ExportRequest
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.work import RetractRequest
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.team_index import read_index
 from tests.support.folders import imported, items, write
+from tests.support.inside import Inside
+from tests.support.machines import befriend
 from tests.support.page import anna, browser, published
+from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
 BOOK = {
@@ -149,3 +154,66 @@ def test_a_damaged_index_is_refused(path, more):
     assert read_index(index({"a.md": file}), "out").files
     with pytest.raises(DomainError, match="out is damaged"):
         read_index(index({path: file | more}), "out")
+
+
+async def text_of(person, ref):
+    return (await person.daemon.library.items.show(ref, fetch=True, timeout_s=10)).text
+
+
+def change(file, old, new):
+    file.write_text(file.read_text().replace(old, new), newline="\r\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_zipped", [False, True])
+async def test_a_colleague_imports_the_export_again_and_undoes_nothing(teams, tmp_path, is_zipped):
+    library, out = teams.daemon.library, tmp_path / "out"
+
+    async def again():
+        await settle()
+        path = shutil.make_archive(str(out), "zip", tmp_path, "out") if is_zipped else out
+        done = await imported(bruno, path, audience="old", pages=True)
+        await settle()
+        return done["imported"], sorted(one["path"].rpartition("/")[2] for one in done["skipped"])
+
+    async with (bruno := Inside("Bruno", tmp_path)).running():
+        await befriend(teams, bruno)
+        await teams.daemon.social.circles.add("old", CircleRequest(("Bruno",), past=True))
+        await library.items.edit("Zoo", EditRequest(text=await text_of(teams, "Zoo") + "\nOpen at nine.\n"))
+        await library.items.edit("Keys", EditRequest(text="# Keys\n\nThe code is qq4711.\n\nAsk Ida.\n"))
+        comment = await library.remarks.comment("Zoo", CommentRequest("Weekly?"))
+        await exported(teams, out)
+        text = (await text_of(teams, "Zoo")).replace("nine", "ten")
+        await library.items.edit("Zoo", EditRequest(text=text, title="Farm", folder="outside"))
+        await library.items.retract(comment.id)
+        assert [
+            step async for step in library.items.retract_all(RetractRequest(words="qq4711", circle="old"))
+        ]
+        await library.readers.change("Start", ReadersRequest("board", confirmed=True, others=True))
+        before = await wiki(teams, "old")
+        change(out / "Office.md", "", "")
+        assert await again() == (0, ["README.md", "a.png"])
+
+        change(out / "Office" / "k.md", "Ida", "Ada")
+        for old, new in ("daily", "twice"), ("twice", "hourly"):
+            change(out / "zoo.md", old, new)
+            assert await again() == (1, ["README.md", "a.png", "k.md"])
+            assert (await text_of(teams, "Farm")).split() == text.replace("daily", new).split()
+        assert (await again())[0] == 0
+        assert await wiki(teams, "old") == before and "qq4711" not in await text_of(teams, "Keys")
+
+
+@pytest.mark.slow
+async def test_a_lost_page_comes_back_when_asked_and_no_listed_file_is_clutter(teams, tmp_path):
+    library = teams.daemon.library
+    for title, folder in ("Plan (conflicted copy)", "node_modules"), ("~$budget", "_drafts"):
+        await library.items.publish(PublishRequest(text="Soon.", title=title, audience="old", folder=folder))
+    await exported(teams, out := tmp_path / "out")
+    await imported(teams, out, audience="new")
+    assert await wiki(teams, "new") == (before := await wiki(teams, "old"))
+    [zoo] = [one.item for one in (await items(teams))["Zoo"] if one.audience == "old"]
+    await library.items.retract(zoo)
+    counts = [
+        (await imported(teams, out, audience="old", again=again))["imported"] for again in (False, True, True)
+    ]
+    assert counts == [0, 1, 0] and await wiki(teams, "old") == before

@@ -9,6 +9,7 @@ from pknd.formats.capture.exports.team_index import INDEX_NAME, MOST_INDEX_BYTES
 from pknd.formats.capture.exports.unfolding import Unfolding, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
+from pknd.formats.capture.notes.export_notes import NOTE_NAME, parse_note, read_note
 from pknd.formats.capture.omissions import OmissionKind
 
 _SECTION = OmissionKind(
@@ -32,6 +33,15 @@ def unfold_team(path: Path, out: Unfolding) -> Generator[int, None, None]:
         entry = entries.pop(top + INDEX_NAME, None)
         data = read_entry(archive, entry, out.name, most_bytes=MOST_INDEX_BYTES) if entry else b""
         out.team = index = read_index(data, out.name)
+        hidden = {one.filename: one for one in archive.infolist() if one.filename.endswith(NOTE_NAME)}
+        for folder in {name[: name.rfind("/") + 1] for name in index.files}:
+            if entry := hidden.get(top + folder + NOTE_NAME):
+                note = parse_note(read_entry(archive, entry, out.name, most_bytes=MOST_INDEX_BYTES))
+            else:
+                note = read_note(path / top / folder)
+            out.origins |= {
+                folder + name: one for name, one in note.files.items() if folder + name in index.files
+            }
         for name, file in index.files.items():
             if (entry := entries.pop(top + name, None)) is None:
                 out.omissions.add(_ABSENT, name)

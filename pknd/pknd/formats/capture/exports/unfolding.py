@@ -23,6 +23,7 @@ from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.exports.team_index import TeamIndex
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.notes.export_notes import NotedFile
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 
 MOST_ENTRIES = 1_000_000
@@ -88,6 +89,7 @@ class Unfolding:
     family: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
     team: TeamIndex | None = None  # Set if pkn itself exported it.
+    origins: dict[str, NotedFile] = field(default_factory=dict)  # The version and digest that it wrote.
     ignored: list[IgnoredFile] = field(default_factory=list)  # By ignore files in an unpacked export.
     is_taken: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
     _taken: dict[str, int] = field(default_factory=dict)

@@ -181,7 +181,7 @@ def walk(
             if reason is None:
                 if rules.ignoring(str(absolute), is_folder=True):
                     rules = IgnoreRules()
-                yield from one.below(str(absolute), rules, 0, judged=listed)
+                yield from one.below(str(absolute), rules, 0, judged=listed, chosen=absolute in also)
             else:
                 yield FoundFile(absolute, one.root, ignored=reason.words, secret=reason.secret)
         elif str(absolute) not in seen:

@@ -54,7 +54,7 @@ _ROUGH_BYTES = 8 * 1024
 _NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
-def capture_file(path: Path) -> Captured:
+def capture_file(path: Path, *, heeds_folders: bool = True) -> Captured:
     """Read and parse one file, to make an item of it.
 
     Raises:
@@ -80,7 +80,7 @@ def capture_file(path: Path) -> Captured:
         except OSError as error:
             raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
-    folder = next((part for part in parts if part in _HELD_BACK), None)
+    folder = next((part for part in parts if heeds_folders and part in _HELD_BACK), None)
     if folder is not None and (captured.audience != PRIVATE or captured.circle is not None):
         reason = f"it is in a folder {folder}"
         return replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)

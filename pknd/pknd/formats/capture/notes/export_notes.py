@@ -74,8 +74,15 @@ def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
     if size > _MOST_BYTES:
         return ExportNote()
     try:
-        return from_json(ExportNote, json.loads(path.read_text("utf-8")))
-    except (OSError, ValueError, RecursionError, BadShape):
+        return parse_note(path.read_bytes())
+    except OSError:
+        return ExportNote()
+
+
+def parse_note(data: bytes) -> ExportNote:
+    try:
+        return from_json(ExportNote, json.loads(data))
+    except (ValueError, RecursionError, BadShape):
         return ExportNote()
 
 

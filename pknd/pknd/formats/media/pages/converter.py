@@ -161,7 +161,9 @@ class PageConverter:
         }
         for picture in root.iter("img"):
             picture.set("src", names.get(picture.get("src"), "missing"))
-        return root, replace(read, heading=facts.title or None, dated=read.dated or facts.dated)
+        lines = ("".join(one.itertext()).strip() for one in root.iter("h1", "h2", "p"))
+        title = replace(facts, text=next(filter(None, lines), "")).title_of(path.name)
+        return root, replace(read, heading=title or None, dated=read.dated or facts.dated)
 
     def _markup(self, path: Path, syntax: str, source: str, losses: Losses) -> Element:
         def converted(text: str) -> Element:

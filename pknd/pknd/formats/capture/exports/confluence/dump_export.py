@@ -84,6 +84,8 @@ _MACHINERY = re.compile(
 )
 """Files that Confluence writes for itself. The report names all other files that no page has."""
 _TABLE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
+_TAG = re.compile(r"</?\w[^<>]*>")
+_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
 _DUMPS = (".xml", ".csv", ".csv.gz")
 _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
@@ -160,6 +162,15 @@ class _Site:
             if labelled and "name" in label and label.get("namespace", "global") == "global":
                 labelled.labels.append(label["name"])
         self._people = self._names()
+        owners = {
+            at: number
+            for number, one in of["Comment"].items()
+            for at in one.get("contentProperties", "").split()
+        }
+        self._passages = {
+            one.get("content") or owners.get(at): one.get("stringValue")
+            for at, one in of["ContentProperty"].items()
+        }
         self._comments = defaultdict[str, list[tuple[str, Fields]]](list)
         for number, one in sorted(of["Comment"].items(), key=lambda pair: pair[1].get("creationDate", "")):
             owner = one.get("containerContent") or one.get("owner") or one.get("page", "")
@@ -169,11 +180,28 @@ class _Site:
                 self._comments[owner].append((number, one))
         for one in (
             *of["Draft"].values(),
-            *(self._fields.get(one["of"], {}) for one in of["Changes"].values()),
+            *(
+                self._fields.get(one["of"], {})
+                for number, one in of["Changes"].items()
+                if self._differs(number, one)
+            ),
         ):
             out.omissions.add(_CHANGES, one.get("title", ""))
         for one in of["PageTemplate"].values():
             out.omissions.add(_TEMPLATES, one.get("name", ""))
+
+    def _differs(self, number: str, draft: Fields) -> bool:
+        """Tell whether a draft has other words or targets than its page. Cloud keeps one for every page."""
+
+        def said(number: str, fields: Fields) -> tuple[str | None, str, list[str]]:
+            text = self._entities.body(number, fields)[0]
+            return (
+                fields.get("title"),
+                "".join(html.unescape(_TAG.sub("", text)).split()),
+                _TARGET.findall(text),
+            )
+
+        return said(number, draft) != said(draft["of"], self._fields.get(draft["of"], {}))
 
     def _pages(self) -> Iterator[Page]:
         spaces, omissions = self._entities.of["Space"], self._out.omissions
@@ -318,6 +346,8 @@ class _Site:
             comment, name = add(body, "blockquote"), self._people.get(one.get("creator", ""))
             byline = filter(None, (name or one.get("creatorName"), one.get("creationDate", "")[:10]))
             add(add(comment, "p"), "b", ", ".join(byline))
+            if passage := self._passages.get(number):
+                add(comment, "p", f"On “{passage}”:")
             comment.append(become(self._parsed(number, one, page, omissions), "div"))
             converter.convert(comment)
         note_anchors(page, body)

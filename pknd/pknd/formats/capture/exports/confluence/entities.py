@@ -25,8 +25,18 @@ _WANTED = {
     "Folder": _PAGE,
     OTHER: _PAGE,
     "Draft": ("title",),
+    "Changes": ("of", "title", "bodyContents"),
     "PageTemplate": ("name",),
-    "Comment": (*_CONTENT, "containerContent", "owner", "page", "creator", "creatorName"),
+    "Comment": (
+        *_CONTENT,
+        "containerContent",
+        "owner",
+        "page",
+        "creator",
+        "creatorName",
+        "contentProperties",
+    ),
+    "ContentProperty": ("content", "stringValue"),
     "Attachment": (*_CONTENT, "fileName", "containerContent", "content", "version", "attachmentVersion"),
     "BodyContent": ("content", "bodyType"),
     "Space": ("key", "name", "homePage", "spaceType"),
@@ -82,7 +92,10 @@ class Entities:
         if said.get("originalVersion") or said.get("originalVersionId"):
             # An earlier version, or the unpublished changes of a page.
             if said.get("contentStatus") == "draft":
-                self.of["Changes"][number] = {"of": said.get("originalVersion") or said["originalVersionId"]}
+                page = said.get("originalVersion") or said["originalVersionId"]
+                self.add("Changes", number, {name: said.get(name, "") for name in _CONTENT} | {"of": page})
+            return
+        if kind == "ContentProperty" and said.get("name") != "inline-original-selection":
             return
         fields = {sys.intern(name): said[name] for name in _WANTED[kind] if said.get(name)}
         self.of[kind][number] = fields

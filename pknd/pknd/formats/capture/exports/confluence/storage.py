@@ -231,8 +231,10 @@ class StorageConverter:
         elif name in _FILES and "name" in parts:
             address, shown = self._address(parts["name"])
             shown = shown or words(parts["name"])
-            own = f"/download/attachments/{self._page.id}/{quote(shown, safe='')}"
-            become(element, "a", shown, href=address or own)
+            link = next(parts["page"].iter("a"), None) if "page" in parts else None
+            owner = None if link is None else self._targets.find(link.get("href", ""))
+            file = f"/download/attachments/{(owner or self._page).id}/{quote(shown, safe='')}"
+            become(element, "a", shown, href=file if owner else address or file)
         elif name in ("children", "pagetree"):
             link = next((link for one in parts.values() for link in one.iter("a")), None)
             top = None if link is None else self._targets.find(link.get("href", ""))

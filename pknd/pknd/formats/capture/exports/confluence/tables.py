@@ -41,12 +41,15 @@ _PROPERTIES = {
     "cp_type": "type",
     "content_id": "owningContent",
     "cps_id": "owningSet",
+    "propertyname": "name",
+    "stringval": "stringValue",
 }
 """Name in the XML export for each column that is called differently there."""
 _PLAIN_TABLES = (
     ("spaces", "Space", ("spaceid", "spacekey")),
     ("label", "Label", ("labelid",)),
     ("content_label", "Labelling", ()),
+    ("contentproperties", "ContentProperty", ()),
     ("pagetemplates", "PageTemplate", ()),
     ("content_perm_set", "ContentPermissionSet", ("id", "cont_perm_type", "content_id")),
     ("content_perm", "ContentPermission", ()),
@@ -94,7 +97,7 @@ class Tables:
         yield from self._read_users()
 
     def _read_contents(self) -> Iterator[int]:
-        entities, texts = self._entities, ("Page", "BlogPost", "Comment")
+        entities, texts = self._entities, ("Page", "BlogPost", "Comment", "Changes")
         for row in self._rows("content", "contentid", "contenttype", "title", "content_status", "parentid"):
             kind = _KINDS.get(row["contenttype"].upper(), OTHER)
             if kind in ("Page", "BlogPost") and row.get("spaceid") == "" and not row.get("prevver"):

@@ -1,0 +1,100 @@
+"""Files of a team's export that are imported into that team again. They continue its pages."""
+
+from __future__ import annotations
+
+import sqlite3
+from codecs import BOM_UTF8
+from dataclasses import replace
+from hashlib import file_digest, sha256
+from pathlib import Path
+
+from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.library.links.targets import named_item
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.circle_items import continued_source
+from pknd.library.sources.erased_words import ENDED, ERASED
+from pknd.library.sources.files import digest_of_content
+from pknd.library.versions.editors import may_edit
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.sources.source_files import Source, SourceFile
+
+_ABSENT = "its page was deleted or moved, or has not arrived here"
+_NO_BASE = "the export lacks its file .pkn-export.json, which says what you changed"
+_OVERTAKEN = "the team has a newer version, and two files cannot be merged"
+_LOCKED = "you may not edit its page"
+
+
+@value_class
+class Return:
+    """The item that a file continues, and the reason if the file is left out."""
+
+    source: Source | None = None
+    obstacle: str = ""
+    is_checked: bool = False
+    """The file is known to have no words that were erased since its export."""
+
+
+@value_class
+class ReturningFile:
+    """With `again` the user has checked the file, and wants it in spite of an obstacle."""
+
+    path: Path
+    team: str
+    item: str
+    origin: NotedFile | None
+    again: bool
+
+    def find(
+        self,
+        db: sqlite3.Connection,
+        files: BlockFiles,
+        file: SourceFile,
+        captured: Captured,
+        noted: Source | None,
+        people: PeopleView,
+    ) -> Return | None:
+        """Find the version that the file is an edit of. None: it is, or becomes, an item of its own."""
+        item = named_item(f"pkn:{self.item}")
+        state = state_of(db, item) if item else None
+        if state is None or state.circle != self.team or state.ended or not state.heads:
+            is_own_item = self.again or (noted is not None and noted.item != item)
+            return None if is_own_item else Return(obstacle=ENDED if state and state.ended else _ABSENT)
+        noted = noted if noted and noted.item == item else None
+        alike = continued_source(db, state, file, captured)
+        if self._is_untouched(captured) or (not self.origin and alike.digest):
+            return Return(Source(file, state.item, state.heads[0]))
+        if noted and noted.digest == file.digest:
+            return Return(noted)
+        if not may_edit(state, people):
+            return Return(alike, _LOCKED)
+        held = {cid_text(one.record.id): one.record for one in versions(db, state.item) if one.shown}
+        if (base := held.get((self.origin and self.origin.version) or "")) is None:
+            obstacle = _NO_BASE if not self.origin else ERASED if state.cleaned else _ABSENT
+            return Return(alike, "" if self.again else obstacle)
+        history = History(held.values())
+        if noted and base.id in (past := history.upto([noted.record])):
+            # The user's earlier imports of this file are replaced. That must not cost an edit between them.
+            since = [held.get(cid_text(cid)) for cid in set(past) - set(history.upto([base.id]))]
+            if since and all(one and one.author == people.me and body_of(one).source for one in since):
+                base = held[cid_text(noted.record)]
+        text = stored_text(db, files, base)
+        before = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
+        is_overtaken = captured.text is None and base.id not in state.heads and not self.again
+        return Return(Source(before, state.item, base.id), _OVERTAKEN * is_overtaken, is_checked=True)
+
+    def _is_untouched(self, captured: Captured) -> bool:
+        if self.origin is None:
+            return False
+        with self.path.open("rb") as file:
+            if file_digest(file, "sha256").hexdigest() == self.origin.digest:
+                return True
+        # Windows and git may have changed the ends of lines.
+        plain = self.path.read_bytes().replace(b"\r\n", b"\n") if captured.text and captured.data else None
+        return plain is not None and sha256(plain.removeprefix(BOM_UTF8)).hexdigest() == self.origin.digest
