@@ -14,7 +14,6 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.fanout import MOST_PARTS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
@@ -123,17 +122,31 @@ async def ask_peer(
     Raises:
         ConnectionClosed, TimeoutError: the peer did not answer.
     """
+
+    async def verified(reply: m.Message | None, *, is_forwarded: bool) -> AnswerPart | None:
+        if not isinstance(reply, m.Answers):
+            return None
+        hits = await _found(env, connection, within_budget(reply.hits, message), timeout_s)
+        return AnswerPart(
+            hits, env.now(), is_forwarded, reply.more and not is_forwarded, reply.partial, reply.cut
+        )
+
+    async def second() -> AnswerPart | None:
+        return await verified(await anext(replies, None), is_forwarded=True)
+
     # The peer need not send more parts than are read.
     async with aclosing(connection.stream(message, timeout_s=timeout_s)) as replies:
-        for part in range(1, MOST_PARTS + 1):
-            reply = await anext(replies, None)
-            if not isinstance(reply, m.Answers):
-                return
-            more = reply.more and part < MOST_PARTS
-            hits = await _found(env, connection, within_budget(reply.hits, message), timeout_s)
-            yield AnswerPart(hits, env.now(), part > 1, more, reply.partial, reply.cut)
-            if not more:
-                return
+        first = await anext(replies, None)
+        # Beside the first part, since fetching its records would delay this one by a round trip.
+        rest = asyncio.create_task(second())
+        try:
+            if part := await verified(first, is_forwarded=False):
+                yield part
+                if part.more and (part := await rest):
+                    yield part
+        finally:
+            rest.cancel()
+            await asyncio.gather(rest, return_exceptions=True)
 
 
 def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:

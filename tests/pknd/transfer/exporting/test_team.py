@@ -183,7 +183,7 @@ async def test_a_colleague_imports_the_export_again_and_undoes_nothing(teams, tm
         await library.items.edit("Keys", EditRequest(text="# Keys\n\nThe code is qq4711.\n\nAsk Ida.\n"))
         comment = await library.remarks.comment("Zoo", CommentRequest("Weekly?"))
         await exported(teams, out)
-        text = (await text_of(teams, "Zoo")).replace("nine", "ten")
+        text = (await text_of(teams, "Zoo")).replace("nine", "ten").replace("# Zoo", "# Farm")
         await library.items.edit("Zoo", EditRequest(text=text, title="Farm", folder="outside"))
         await library.items.retract(comment.id)
         assert [
