@@ -69,7 +69,9 @@ def _stored(db: sqlite3.Connection, unfolded: Unfolded, export: Export, index: T
         for name, file in index.files.items()
         if (source := source_at(db, unfolded.place(export.out.folder / name)))
     )
-    return [(file, state) for file, state in found if state.heads and not state.is_trashed]
+    # The exported page itself has had all this. Anything that it lacks now was taken away.
+    new = ((file, state) for file, state in found if cid_text(state.item) != file.item)
+    return [(file, state) for file, state in new if state.heads and not state.is_trashed]
 
 
 def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Filing:
@@ -100,7 +102,7 @@ async def _write_comments(
 ) -> list[str]:
     """Write the comments that a page lacks, and return the problems."""
     held = (await env.store.read(partial(remarks_on, item=state.item, now=env.now()))).comments
-    # The page may be the exported one itself, or a colleague may have imported the same export.
+    # A colleague may have imported the same export.
     written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
     texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
     draft = partial(UnsignedRecord, "comment", state.audience, state.item, premises=[goes_on(state)])
