@@ -145,9 +145,9 @@ const writers = {
     }
   },
   compare: x => ({ t: 'c', n: x.number, a: x.at, m: x.mine, y: x.yours, o: bytes(x.root) }),
-  fetch: ({ ids, devices, through }) => ({ t: 'fetch', ids: ids.map(link), devices, ...(through && { through: through.steps, item: link(through.item), content: through.content }) }),
-  records: x => ({ t: 'records', blocks: x.blocks.map(bytes), missing: x.missing, more: x.more, ...(x.age_ms && { age: x.age_ms }), ...(x.lacks && { lacks: x.lacks }) }),
-  answers: x => ({ t: 'answers', hits: x.hits, asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
+  fetch: ({ ids, devices, through }) => ({ t: 'fetch', q: 1, ids: ids.map(link), devices, ...(through && { through: through.steps, item: link(through.item), content: through.content }) }),
+  records: x => ({ t: 'records', r: 1, blocks: x.blocks.map(bytes), missing: x.missing, more: x.more, ...(x.age_ms && { age: x.age_ms }), ...(x.lacks && { lacks: x.lacks }) }),
+  answers: x => ({ t: 'answers', r: 1, hits: x.hits, asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
   same: x => ({ t: 's', n: x.number })
 }
 

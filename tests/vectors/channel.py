@@ -36,7 +36,7 @@ def files() -> Json:
             {
                 "name": name,
                 "message": plain(message),
-                "frame": encode_message(m.Envelope(message)).hex(),
+                "frame": encode_message(_enveloped(message)).hex(),
             }
             for name, message in _messages()
         ],
@@ -50,6 +50,11 @@ def files() -> Json:
         ],
         "handshake": _handshake(),
     }
+
+
+def _enveloped(message: m.Message) -> m.Envelope:
+    is_reply = isinstance(message, m.Records | m.Answers)
+    return m.Envelope(message, 1 if isinstance(message, m.Fetch) else None, 1 if is_reply else None)
 
 
 def plain(value: object) -> Any:

@@ -16,6 +16,7 @@ from pknd.social.trust.own_circles import TRUSTED, current_epoch, members_change
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 
 NOW = 1_764_000_000_000
@@ -36,6 +37,7 @@ async def test_whom_one_trusts_after_somebody_was_untrusted_gets_the_earlier_key
         await store.write(lambda db: ingest(db, record, now=NOW))
         earlier, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
         await store.write(lambda db: members_changed(db, env))
+        await store.write(lambda db: set_opinion(db, friend, TRUSTED, None, NOW))
         [grant] = await store.write(lambda db: write_grants(db, env, TRUSTED, {friend}))
     finally:
         await store.close()
