@@ -32,6 +32,7 @@ DEFAULT = (
 )
 BY_NAME = (
     "fanout_simulation",
+    "findable",
     "holding",
     "large_team",
     "meaning_at_size",

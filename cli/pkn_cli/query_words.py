@@ -10,20 +10,22 @@ from pkn_cli.context import App
 
 
 def check_words(app: App, words: Sequence[str]) -> None:
-    """Refuse a word that looks like a long option, and note how one like a short option was read.
+    """Refuse a mistyped long option, and note how a word like a short option was read.
+
+    Other words with two hyphens belong to a pasted command.
 
     Raises:
-        click.UsageError: a word begins with two hyphens.
+        click.UsageError: a word is like an option of this command.
     """
-    unknown = next((word for word in words if word.startswith("--")), None)
-    if unknown is not None:
-        raise _no_such_option(unknown)
+    for word in words:
+        if word.startswith("--") and " " not in word:
+            _refuse_option(word)
     if (taken := _exclusion_like_an_option(words)) is not None:
         word, option = taken
         app.note(f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}?")
 
 
-def _no_such_option(typed: str) -> click.NoSuchOption:
+def _refuse_option(typed: str) -> None:
     import difflib
 
     context = click.get_current_context()
@@ -32,7 +34,8 @@ def _no_such_option(typed: str) -> click.NoSuchOption:
     if name in known:
         # After `--` everything is a word.
         raise click.UsageError(f"the option {name} must come before --", context)
-    return click.NoSuchOption(name, possibilities=difflib.get_close_matches(name, known), ctx=context)
+    if similar := difflib.get_close_matches(name, known, cutoff=0.8):
+        raise click.NoSuchOption(name, possibilities=similar, ctx=context)
 
 
 def _options(context: click.Context) -> list[str]:

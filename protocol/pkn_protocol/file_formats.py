@@ -58,6 +58,10 @@ DOCUMENTS = (
 here may be that of a text, since peers compare the sketch of a text with its bytes."""
 WRITTEN = (".docx", ".odt", ".rtf")
 """Documents that can become a page."""
+PAGE_NAMES = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
+"""The documents with fixed pages, by their first suffix."""
+PAGE_BREAK = "\f"
+"""Stands before each page or slide of an extracted text, except the first."""
 LAID_OUT = (*WRITTEN, ".pptx", ".odp", ".xlsx", ".ods")
 """Documents whose readers also give their headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")

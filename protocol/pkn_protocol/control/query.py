@@ -116,6 +116,8 @@ class Hit(ItemSummary):
     text_parts: Mapping[str, float] | None = None
     section: str = ""
     fragment: str = ""
+    page: int | None = None
+    """The number of the page or slide with the passage, in a PDF or a presentation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +167,8 @@ class QueryResult:
     """The names of connected people whom the query's budget left out. They do not affect `complete`."""
     unasked_behind: tuple[str, ...] = ()
     """The names of people whose budget left out a peer of theirs."""
+    excluded: tuple[str, ...] = ()
+    """The words and phrases that the query excludes. `hint` names them too."""
 
     def gaps(self) -> list[str]:
         """Say whose answers are missing, in a clause for each reason."""

@@ -5,7 +5,7 @@ The asker scores every answer itself and ignores scores that peers claim.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import field, replace
 from itertools import repeat
@@ -17,7 +17,7 @@ from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.headings import HEADING_SHARE
-from pkn_protocol.text.indexed import IndexedText, stems_for_index, with_passages
+from pkn_protocol.text.indexed import IndexedText, index_text, stems_for_index
 from pkn_protocol.text.sketch import (
     BadSketch,
     Sketch,
@@ -26,7 +26,7 @@ from pkn_protocol.text.sketch import (
     length_code,
     length_of_code,
 )
-from pkn_protocol.text.term_vector import TermVector, term_vector
+from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.text.whole import TextStems, read_stems
 from pkn_protocol.values import value_class
@@ -91,22 +91,21 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
     return Terms(classes, length_of(length, extra))
 
 
-def text_stems(item: Item, content: str) -> IndexedText:
+def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = None) -> IndexedText:
     """Return all stems of an item for the local index, with more word forms than a sketch has.
 
-    `content` is the visible text of the payload.
+    `content` is the visible text of the payload. `seen` strips a passage of Markdown.
     """
-    return indexed_text(item, content, item_stems(item, content))
+    return indexed_text(item, content, item_stems(item, content), seen)
 
 
-def indexed_text(item: Item, content: str, stems: TextStems) -> IndexedText:
+def indexed_text(
+    item: Item, content: str, stems: TextStems, seen: Callable[[str], str] | None = None
+) -> IndexedText:
     """Make `text_stems` from `item_stems`."""
-    indexed = stems_for_index(stems, listed_words(content))
     if item.payload is None:
-        return indexed
-    return with_passages(
-        indexed, content, stems, title=item.title, excerpt=item.excerpt, media_type=item.payload.type
-    )
+        return stems_for_index(stems, listed_words(content))
+    return index_text(content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, seen=seen)
 
 
 def item_stems(item: Item, content: str) -> TextStems:
@@ -172,9 +171,9 @@ def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> fl
     return name_score(found, [weights[place] for place in places], len({term.stems for term in terms}))
 
 
-def text_vector(item: Item, content: str) -> TermVector:
+def text_vector(item: Item, content: str, seen: Callable[[str], str] | None = None) -> TermVector:
     """Return only the term vector of `text_stems`."""
-    return term_vector(item_stems(item, content))
+    return text_stems(item, content, seen).vector
 
 
 def full_text_score(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pkn_protocol.search.query import BadQuery
+from pkn_protocol.search.query import BadQuery, with_straight_quotes
 from pkn_protocol.values import value_class
 
 _FILTER = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')
@@ -30,6 +30,7 @@ def split_filters(text: str) -> tuple[str, TypedFilters]:
 
     Raises BadFilter for two different authors, kinds or times.
     """
+    text = with_straight_quotes(text)
     quoted = [match.span() for match in _QUOTED.finditer(text)]
     found: dict[str, list[str]] = {"tag": [], "author": [], "kind": [], "since": []}
     kept: list[str] = []

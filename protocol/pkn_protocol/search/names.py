@@ -7,12 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
+from zlib import crc32
 
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
+from pkn_protocol.text.analysis import STEM_BITS, stem_hash
+from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
+from pkn_protocol.text.word_hashes import word_hashes
 
 MOST_WORDS = 6
 """Longer queries ignore names. A whole title matches through the text, and each word costs an index
@@ -30,6 +34,7 @@ class Name(IntEnum):
 
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
 """Weight of each `Name`. A word in the text alone scores at most 2.2."""
+_MOST_TITLE_WORDS = 4
 _SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
@@ -46,9 +51,25 @@ def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
     return names
 
 
+def title_key(title: str) -> int:
+    """Hash a whole title, stop words included."""
+    return crc32(word_hashes(title)) >> 32 - STEM_BITS
+
+
+def title_word_key(word: str) -> int:
+    """Hash a stop word as a part of a title."""
+    return stem_hash(f"title {word}")
+
+
+def title_keys(item: Item) -> dict[int, int]:
+    """Return the further name postings by which a title is found whole, and a short one by its stop words."""
+    words = plain_words(item.title) if item.title.count(" ") < _MOST_TITLE_WORDS else ()
+    return dict.fromkeys((title_key(item.title), *map(title_word_key, filter(stop_languages, words))), 0)
+
+
 def naming_terms(terms: Sequence[Term]) -> list[int]:
     """Return the positions of terms that can match a name. Stop words count only if all terms are such."""
-    telling = [place for place, term in enumerate(terms) if not stop_languages(term.word)]
+    telling = [place for place, term in enumerate(terms) if not term.is_stop_word]
     return telling or list(range(len(terms)))
 
 

@@ -37,7 +37,7 @@ class Passage:
     """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt.
 
     `section` is the heading above it, and `anchor` that heading's name in links. `target` has a few of its
-    words, by which a browser finds it.
+    words, by which a browser finds it. `page` is the number of its page or slide.
     """
 
     text: str
@@ -46,6 +46,7 @@ class Passage:
     section: str = ""
     anchor: str = ""
     target: str = ""
+    page: int | None = None
 
 
 _Hit: TypeAlias = tuple[int, int, int]

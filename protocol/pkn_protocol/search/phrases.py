@@ -10,6 +10,7 @@ from unicodedata import normalize
 from pkn_protocol.text.analysis import WORD_CHARS, analyse, normal_words
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import TOLD_APART, without_points
+from pkn_protocol.text.normal import without_accents
 
 Phrases = Sequence[Sequence[str]]
 _LETTERS = re.compile(rb"[a-z]+")
@@ -55,7 +56,7 @@ def _read(text: str, phrases: Phrases, enough: Callable[[Iterable[bool]], bool])
     by_others = joined
     if any(not TOLD_APART.isdisjoint(phrase) for phrase in phrases):
         by_others = _joined(normal_words(text))
-    wanted = [without_points(" ".join(phrase)) for phrase in phrases]
+    wanted = [folded(phrase) for phrase in phrases]
     found = (_contains(joined, phrase) or _contains(by_others, phrase) for phrase in wanted)
     return enough(found)
 
@@ -64,7 +65,9 @@ def _in_ascii(text: str) -> bytes:
     """Reduce a text to ASCII in small letters, without accents."""
     if not text.isascii():
         pieces = [text[at : at + _NORMALISED_CHARS] for at in range(0, len(text), _NORMALISED_CHARS)]
-        text = "".join([one if one.isascii() else normalize("NFKD", one).casefold() for one in pieces])
+        text = "".join(
+            [one if one.isascii() else without_accents(normalize("NFKD", one).casefold()) for one in pieces]
+        )
     return text.encode("ascii", "ignore").lower()
 
 
@@ -75,8 +78,13 @@ def _may_have(letters: bytes, phrase: Sequence[str]) -> bool:
     return re.search(b"[^a-z]*+".join(_LETTERS.findall(_in_ascii(" ".join(phrase)))), letters) is not None
 
 
+def folded(words: Sequence[str]) -> str:
+    """Join normal words without their accents and points, as phrases are compared."""
+    return without_accents(without_points(" ".join(words)))
+
+
 def _joined(words: Sequence[str]) -> str:
-    return f" {without_points(' '.join(words))} "
+    return f" {folded(words)} "
 
 
 def _contains(joined: str, phrase: str) -> bool:

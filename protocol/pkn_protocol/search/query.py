@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -27,6 +28,9 @@ _MOST_SENT_WORD_BYTES = 256
 _LEAST_STOP_WORDS = 2
 """A single stop word may be intended, or belong to another language."""
 _PARTICLES = frozenset("がでとにのはへもやを")
+_QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
+_EXCLUDING = re.compile(r"-[^\s\d>-]")
+"""Two dashes begin an option, and a dash before a digit a number."""
 _HIRAGANA = ("\u3041", "\u309f")
 
 
@@ -59,13 +63,19 @@ class Term:
     stems: frozenset[int]
     local: frozenset[int] = frozenset()
 
+    @property
+    def is_stop_word(self) -> bool:
+        """It is a stop word of some language, and not meant as a name such as IT."""
+        return bool(stop_languages(self.word)) and stem_hash(self.word.upper()) not in self.local
+
 
 @dataclass(frozen=True)
 class Query:
     """A parsed query, with its `text` as typed.
 
     `terms` are scored and include the words of phrases. `phrases` are sequences of normal words that must
-    occur. `excluded` and `excluded_phrases` must not occur.
+    occur. `excluded` and `excluded_phrases` must not occur. `other_words` gave the terms further stems:
+    completions, corrections and compounds.
     """
 
     text: str
@@ -73,6 +83,17 @@ class Query:
     phrases: tuple[tuple[str, ...], ...] = ()
     excluded: tuple[Term, ...] = ()
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
+    other_words: tuple[str, ...] = ()
+
+    @cached_property
+    def words(self) -> tuple[str, ...]:
+        """All normal words as typed, stop words and excluded ones too."""
+        return tuple(plain_words(self.text))
+
+    @cached_property
+    def telling(self) -> tuple[Term, ...]:
+        """The terms that are no stop words."""
+        return tuple(term for term in self.terms if not term.is_stop_word)
 
     @cached_property
     def stems(self) -> frozenset[int]:
@@ -105,15 +126,15 @@ class Query:
         """The terms that no phrase binds."""
         return tuple(term for term in self.terms if all(term.word not in phrase for phrase in self.phrases))
 
-    def also_matching(self, stems: Mapping[str, frozenset[int]]) -> Query:
-        """Give some words further stems, which are local."""
+    def also_matching(self, stems: Mapping[str, frozenset[int]], words: Collection[str] = ()) -> Query:
+        """Give some words further stems, which are local. They are those of `words`."""
         terms = tuple(
             Term(term.word, term.stems | more, term.local | (more - term.stems))
             if (more := stems.get(term.word))
             else term
             for term in self.terms
         )
-        return replace(self, terms=terms)
+        return replace(self, terms=terms, other_words=(*self.other_words, *words))
 
     def required_in(self, lang: str) -> tuple[Term, ...]:
         """Return the quoted terms that a sketch in this language must have, which excludes stop words."""
@@ -163,7 +184,8 @@ def parse_query(
             if quoted:
                 phrases.append(phrase)
     stop = STOP_WORDS.get(guess_language(" ".join(spelt), ""), frozenset())
-    telling = [word for word in plain if word.word not in stop] or plain
+    plain = _with_meant_names(plain, text)
+    telling = [word for word in plain if word.word not in stop or word.word.upper() in word.names] or plain
     if len(plain) - len(telling) < _LEAST_STOP_WORDS:
         telling = plain
     known = {primary(lang) for lang in langs}
@@ -177,6 +199,31 @@ def parse_query(
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
     return Query(text, terms, tuple(phrases), without, tuple(excluded_phrases))
+
+
+def _with_meant_names(words: list[AskedWord], text: str) -> list[AskedWord]:
+    """Take a lone `will` for a name, but not the verb of "Will I …", nor words of a sentence in capitals."""
+    if len(words) == 1:
+        [word] = words
+        return [word._replace(names=(*word.names, word.word.upper()))] if stop_languages(word.word) else words
+    is_question = len(words) > 2 and text[:2].istitle() and stop_languages(words[1].word)
+    count = len(words) if len(words) > 2 and text.isupper() else int(bool(is_question))
+    return [
+        word._replace(names=())
+        if at < count and word.names == (word.word.upper(),) and not word.exact
+        else word
+        for at, word in enumerate(words)
+    ]
+
+
+def with_straight_quotes(text: str) -> str:
+    """Replace the pairs of quotation marks that phones and word processors write."""
+    return text if text.isascii() else _QUOTED.sub(lambda pair: f'"{pair[0][1:-1]}"', text)
+
+
+def excluded_parts(text: str) -> tuple[str, ...]:
+    """List the words and phrases that a query excludes, as typed."""
+    return tuple(dict.fromkeys(part for part, _, out in _parts(text) if out and plain_words(part)))
 
 
 def without_phrases(text: str) -> str:
@@ -246,12 +293,12 @@ def _clipped(word: str) -> str:
 
 def _parts(text: str) -> Iterator[tuple[str, bool, bool]]:
     """Yield (words, is quoted, is excluded) in order."""
-    place = 0
+    text, place = with_straight_quotes(text), 0
     while place < len(text):
         if text[place].isspace():
             place += 1
             continue
-        out = text[place] == "-" and place + 1 < len(text) and not text[place + 1].isspace()
+        out = _EXCLUDING.match(text, place) is not None
         if out:
             place += 1
         if text[place] == '"' and (end := text.find('"', place + 1)) > 0:

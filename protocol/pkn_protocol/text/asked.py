@@ -18,6 +18,7 @@ from pkn_protocol.text.forms import (
     exact_name,
     numbers,
     read_pieces,
+    stop_names,
     umlauts,
     without_points,
 )
@@ -91,7 +92,7 @@ def _asked(token: str) -> Iterator[AskedWord]:
         return
     found = list(read_pieces(normal))
     joined = tuple(compounds(normal)) if len(found) > 1 else ()
-    cased = tuple(cased_names(token))
+    cased, named = tuple(cased_names(token)), stop_names(token)
     for piece in found:
         word = _cut(piece)
         if piece.kind is PieceKind.NAME:
@@ -105,7 +106,7 @@ def _asked(token: str) -> Iterator[AskedWord]:
         else:
             plain = without_points(word)
             forms = (*joined, *umlauts(word), *(() if plain == word else (plain,)))
-            names = (ALIASES[word],) if word in ALIASES else ()
+            names = (ALIASES[word],) if word in ALIASES else (word.upper(),) if word in named else ()
             yield AskedWord(word, word, forms, names, tuple(name for name in cased if name.lower() == word))
     yield from (AskedWord(number, "", exact=(number,)) for number in numbers(normal))
 

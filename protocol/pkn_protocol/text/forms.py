@@ -11,6 +11,7 @@ from unicodedata import decimal, normalize
 
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.analysis import pieces
+from pkn_protocol.text.languages import STOP_WORDS
 
 TOLD_APART = frozenset({"c", "f", "g", "j", "net"})
 """Words that are also a part of names such as C# and .NET, which analysis 1 takes for the same."""
@@ -18,6 +19,12 @@ ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "gola
 """Words that say the name of something with signs or capitals."""
 CASED_NAMES = frozenset({"Go", "R"})
 """Names that are another word in small letters."""
+_GIVEN_NAMES = ("Al", "Don", "Ella", "Will")
+STOP_NAMES = frozenset(
+    {*_GIVEN_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
+    - {"A", "AND", "I", "NOT", "OF", "OR", "THE"}
+)
+"""Stop words that name something if they are written so. They are hashed in capitals."""
 _BEFORE_NET = ("ado", "asp", "ml", "vb")
 
 _MOST_PARTS = 4
@@ -29,6 +36,7 @@ _COMPOUND = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_SEPARATORS}][^\W_]+)+")
 _GROUPED = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
 _NUMBERS = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
+_NEGATION = re.compile("(?i)(?:don)?['’]t")
 _HUMPS = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
 _HUMP = re.compile("[A-Z]?[a-z]+")
 _IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
@@ -153,6 +161,11 @@ def in_camel_case(token: str) -> Iterator[str]:
 def cased_names(token: str) -> Iterator[str]:
     """The names in a token that only capitals tell."""
     yield from (word for word in _LETTERS.findall(token) if word in CASED_NAMES)
+
+
+def stop_names(token: str) -> list[str]:
+    """List the `STOP_NAMES` of a token in small letters."""
+    return [word.lower() for word in _LETTERS.findall(_NEGATION.sub("", token)) if word in STOP_NAMES]
 
 
 def umlauts(word: str) -> Iterator[str]:

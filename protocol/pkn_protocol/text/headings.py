@@ -81,12 +81,9 @@ def heading_keys(stems: Iterable[int]) -> frozenset[int]:
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
     """Map the keys of some headings' stems to the frequency that their shortest heading gives them.
 
-    Stems of a long `title` count once, and those of a short one not again. Otherwise the headings of
-    "Security policy" would lift it above the page "Security".
+    The `title` counts as a heading with one stem less, and no heading adds to its stems. Otherwise the
+    headings of "Security policy" would lift it above the page "Security".
     """
-    return {
-        stem ^ _KEY_BITS: 1 if stem in title else _FREQUENCIES.get(len(stems), 1)
-        for stems in sorted(headings, key=len, reverse=True)
-        for stem in stems
-        if stem not in title or len(title) > 2
-    }
+    sizes = {stem: len(stems) for stems in sorted(headings, key=len, reverse=True) for stem in stems}
+    sizes |= dict.fromkeys(title, max(len(title) - 1, 1))
+    return {stem ^ _KEY_BITS: _FREQUENCIES.get(size, 1) for stem, size in sizes.items()}

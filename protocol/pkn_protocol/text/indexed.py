@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import field, replace
 
 from pkn_protocol.text.headings import heading_frequencies
 from pkn_protocol.text.passage_index import PassageIndex, index_passages
 from pkn_protocol.text.sketch import Sketch, sketch_of_counts
 from pkn_protocol.text.term_vector import TermVector, packed_stems, term_vector
-from pkn_protocol.text.whole import BothStems, TextStems
+from pkn_protocol.text.vocabulary import listed_words
+from pkn_protocol.text.whole import BothStems, TextStems, both_stems
 from pkn_protocol.values import value_class
 
 
@@ -35,13 +36,16 @@ def stems_for_index(stems: TextStems, words: Collection[str], title: BothStems |
     )
 
 
-def with_passages(
-    indexed: IndexedText, text: str, stems: TextStems, *, title: str, excerpt: str, media_type: str
+def index_text(
+    text: str, stems: TextStems, lang: str, *, title: str, excerpt: str, seen: Callable[[str], str] | None
 ) -> IndexedText:
-    """Add the passages and the headings of a text. `stems` are those that `indexed` was made from."""
-    is_markdown = media_type.startswith("text/markdown")
-    passages, headings = index_passages(text, stems, title=title, excerpt=excerpt, is_markdown=is_markdown)
-    named = set(stems.whole[: sum(stems.sizes[: len(title.split())])])
+    """Index a text with its passages and headings. The arguments are those of `index_passages`."""
+    passages, headings, stems, joined = index_passages(
+        text, stems, lang, title=title, excerpt=excerpt, seen=seen
+    )
+    of_title = both_stems(title, lang)
+    indexed = stems_for_index(stems, listed_words(" ".join((text, *joined))), of_title)
+    named = set(of_title[1])
     # A document has one posting under a key, also where hashes collide.
     counts = [pair for pair in heading_frequencies(headings, named).items() if pair[0] not in indexed.classes]
     if not counts:

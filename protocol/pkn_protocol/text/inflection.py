@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from pkn_protocol.text.analysis import WORD_CHARS, query_stems, stem_hash
-from pkn_protocol.text.languages import analysed_as, primary
+from pkn_protocol.text.forms import without_points
+from pkn_protocol.text.languages import STEMMERS, analysed_as, primary
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.snowball import stemmer
 
@@ -56,6 +57,14 @@ def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
     """Return the stems that the local index may have for a normal word."""
     stemmed = LOCAL_STEMMERS.keys() & map(primary, langs)
     return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed)
+
+
+def spelt_stems(word: str, lang: str) -> set[str]:
+    """Return a normal word and its stem in a language as letters, which cannot collide as hashes do."""
+    forms = {word[:WORD_CHARS], without_points(word[:WORD_CHARS])}
+    if algorithm := STEMMERS.get(primary(lang)) or LOCAL_STEMMERS.get(primary(lang)):
+        forms |= set(map(stemmer(algorithm), forms))
+    return set(map(without_accents, forms)) - {""}
 
 
 class LocalStemmer:

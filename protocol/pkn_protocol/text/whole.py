@@ -12,10 +12,11 @@ from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import WordDict
-from pkn_protocol.text.analysis import Analyser, Word, stem_hash
+from pkn_protocol.text.analysis import Analyser, Word, normal_words, stem_hash
 from pkn_protocol.text.forms import (
     ALIASES,
     CASED_NAMES,
+    STOP_NAMES,
     TOLD_APART,
     Piece,
     PieceKind,
@@ -26,6 +27,7 @@ from pkn_protocol.text.forms import (
     in_run,
     numbers,
     read_pieces,
+    stop_names,
     without_points,
 )
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer, read_as
@@ -41,6 +43,7 @@ _TOKEN = re.compile(r"\S+")
 _ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
 """A token of one ASCII word without a sign of a name, as most are: nothing is added to it."""
 _ASCII_WORD = re.compile("[0-9a-z]+")
+_CASED = CASED_NAMES | STOP_NAMES
 _WITH_FORMS = TOLD_APART | ALIASES.keys()
 
 BothStems: TypeAlias = tuple[list[int], list[int]]
@@ -110,6 +113,14 @@ def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
             yield Word(offset + starts[piece.start], offset + ends[piece.end - 1], stems)
 
 
+def written_forms(token: str) -> set[str]:
+    """Return all words of a token whose stems the index or a question may have."""
+    normal = normal_form(token)
+    words = {piece.word for piece in _words(normal)}
+    words.update([ALIASES[word].lower() for word in words if word in ALIASES])
+    return words.union(compounds(normal), numbers(normal), in_camel_case(token), normal_words(token))
+
+
 def heard(stems: Iterable[int]) -> frozenset[int]:
     """The stems of a question by somebody who tells no names apart, as a whole text may have them."""
     return frozenset(other for stem in stems for other in (stem, *_NAMES_OF.get(stem, ())))
@@ -176,6 +187,7 @@ class _Reader:
         if not token.islower():
             yield from self._stems(in_camel_case(token))
             yield from map(stem_hash, cased_names(token))
+            yield from (stem_hash(word.upper()) for word in stop_names(token) if word in self._stop_words)
 
     def _stems(self, words: Iterator[str]) -> Iterator[int]:
         return (stem for stem in map(self._analyser.stem_of, words) if stem is not None)
@@ -184,7 +196,7 @@ class _Reader:
 def _plain_word(token: str) -> re.Match[str] | None:
     """Match a token that has no further forms; the group is its one word, if any."""
     one = _ONE_WORD.fullmatch(token)
-    return None if one is None or one[1] in CASED_NAMES or one[1].lower() in _WITH_FORMS else one
+    return None if one is None or one[1] in _CASED or one[1].lower() in _WITH_FORMS else one
 
 
 def _words(normal: str) -> Iterator[Piece]:

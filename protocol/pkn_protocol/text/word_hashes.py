@@ -13,7 +13,7 @@ from unicodedata import category, normalize
 
 from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
 from pkn_protocol.text.forms import without_points
-from pkn_protocol.text.normal import normal_form
+from pkn_protocol.text.normal import normal_form, without_accents
 
 HASH_BYTES = 2
 _MOST_CHARS = 10_000
@@ -42,7 +42,7 @@ class _FoldedChars(dict[int, str]):
     def __missing__(self, code: int) -> str:
         if len(self) >= _MOST_CHARS:
             self.clear()
-        parts = normalize("NFKD", without_points(normal_form(chr(code))))
+        parts = normalize("NFKD", without_accents(without_points(normal_form(chr(code)))))
         self[code] = folded = "".join(map(_fold, parts))
         return folded
 

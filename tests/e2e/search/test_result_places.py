@@ -103,7 +103,8 @@ def test_the_end_of_a_very_long_text_is_found(tmp_path: Path) -> None:
     with running(anna):
         anna.pkn("publish", str(path))
         for words in ("quince", "quin*", '"opens with the word"', "v7.91"):
-            assert anna.titles(words) == ["Log"], words
+            [hit] = anna.query(words)
+            assert (hit["confirmed"], bool(hit["marks"])) == (True, True), words
         assert anna.titles('"word with the locker"') == []
 
 

@@ -47,7 +47,8 @@ def words(terms: tuple[object, ...]) -> list[str]:
         ('boundary" layer', ["boundary", "layer"], [], [], []),
         ('"" drag', ["drag"], [], [], []),
         ("drag - lift", ["drag", "lift"], [], [], []),
-        ("drag --lift", ["drag"], [], ["lift"], []),
+        ("drag --lift -80", ["drag", "lift", "80"], [], [], []),
+        ('drag -"80" -“lift”', ["drag"], [], ["80", "lift"], []),
         ("well-known drag", ["well", "known", "drag"], [], [], []),
         ("DRAG Drag drag", ["drag", "drag", "drag"], [], [], []),
         ("drag " * 70 + "lift", ["drag", "lift"], [], [], []),
@@ -100,7 +101,7 @@ def test_of_a_phrase_stop_words_cannot_be_required_of_a_sketch() -> None:
         ("!?", EmptyQuery),
         ("\u0301", EmptyQuery),
         ("x" * (MOST_CHARS + 1), QueryTooLong),
-        ("drag " + " ".join(f"-{n}" for n in range(MOST_TERMS + 1)), TooManyTerms),
+        ("drag " + " ".join(f"-w{n}" for n in range(MOST_TERMS + 1)), TooManyTerms),
         (f'drag -"{" ".join(f"{n}" for n in range(MOST_TERMS + 1))}"', TooManyTerms),
     ],
 )

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.status import Alert
-from pkn_protocol.file_formats import LAID_OUT, suffix_of
+from pkn_protocol.file_formats import LAID_OUT, PAGE_BREAK, suffix_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
@@ -108,7 +108,7 @@ class Media:
             return detail
         return replace(
             detail,
-            document_text=found.text[:SHOWN_CHARS] or None,
+            document_text=found.text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
             document_cut=len(found.text) > SHOWN_CHARS,
             missing_text=found.problem,
         )

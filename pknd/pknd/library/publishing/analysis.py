@@ -9,14 +9,14 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.records import limits
-from pkn_protocol.text.indexed import IndexedText, stems_for_index, with_passages
+from pkn_protocol.text.indexed import IndexedText, index_text
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
-from pkn_protocol.text.vocabulary import listed_words
-from pkn_protocol.text.whole import both_stems, read_stems
+from pkn_protocol.text.whole import read_stems
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, clipped, excerpt_of, markdown_excerpt
 from pknd.formats.capture.syntax.html import seen_text
+from pknd.formats.capture.syntax.marks import markup_reader
 
 
 class Wording(NamedTuple):
@@ -63,6 +63,5 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     stems, seen = index.analysed, seen_text(text, item.media_type)
     if seen is not text:
         index = read_stems(item_text(title, seen, item.url), lang)
-    indexed = stems_for_index(index, listed_words(seen), both_stems(title, lang))
-    indexed = with_passages(indexed, seen, index, title=title, excerpt=excerpt, media_type=item.media_type)
+    indexed = index_text(seen, index, lang, title=title, excerpt=excerpt, seen=markup_reader(item.media_type))
     return Analysed(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

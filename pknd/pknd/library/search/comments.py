@@ -15,10 +15,13 @@ from itertools import islice
 from typing import TypeAlias, cast
 
 from pkn_protocol.control.query import MOST_FOUND_COMMENTS, FoundComment, Mark
+from pkn_protocol.control.verdicts import mark_note
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.quotes import own_words
+from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.comments import language_of_comments, may_bring_up
 from pkn_protocol.search.passages import best_passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
@@ -32,6 +35,7 @@ from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.local import LocalHit, rank_of
 from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.ratings import Ratings
+from pknd.library.search.reasons import Reasons
 from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
@@ -94,11 +98,14 @@ def with_commented(
         return list(hits), {}
     found = _found_comments(db, scores, wanted.now, view, rank_weights)
     by_id = {hit.held.record.id: hit for hit in hits}
-    colleagues = view.colleagues
+    colleagues, reasons = view.colleagues, Reasons(query)
     ratings = Ratings(db, view.distances, view.weights, wanted.now, colleagues)
     for item, best in islice(_bringing_up(found, hits), _MOST_ITEMS):
         held = _shown_head(db, item, wanted)
-        if held is None or _comment(db, best, query) is None:
+        if held is None or (comment := _comment(db, best, query)) is None:
+            continue
+        said, lang = cast(Comment, comment.record.body), analysed_as(body_of(held.record))
+        if not reasons.are_in(mark_note(own_words(said), said.mark), lang):
             continue
         known = by_id.get(held.record.id)
         if known is not None:

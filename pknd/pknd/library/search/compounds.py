@@ -54,7 +54,7 @@ def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Coll
     for (one, other), stems in pairs.items():
         # A hash may be another word's too.
         if stems & held and (written := stems & stems_beginning_with(db, one + other[:2], langs)):
-            query = query.also_matching({one: written, other: written})
+            query = query.also_matching({one: written, other: written}, [one + other])
     return query
 
 

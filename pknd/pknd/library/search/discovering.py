@@ -208,7 +208,7 @@ class Discovering:
             statistics,
             wanted,
             limit=limit,
-            text_of=lambda _db, _held: None,
+            text_of=Texts(self._env.store.files).of,
             distances=view.distances,
             weights=view.weights,
             colleagues=view.colleagues,

@@ -4,26 +4,28 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import pairwise
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query, wanted_text
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, Starts
-from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes
-from pknd.library.search.texts import TEXT_BYTES, PartialText, TextOf
+from pkn_protocol.text.word_hashes import phrase_hashes
+from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.library.search.texts import PartialText, TextOf, whole_text
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import Held
 
 _CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
 _NO_WORD = re.compile(r"[\d.@/:_]")
 """Characters that mark a code. A hyphen does not: it joins ordinary words, which people also write apart."""
+_OPTION = re.compile(r"(?<!\S)--?[^\s\w]?\w+")
 _MOST_CODES = 3
 _MOST_TERMS = 16
 """In a query with more terms a code is only a detail."""
@@ -60,20 +62,43 @@ def _codes_in(typed: str) -> tuple[Sought, ...]:
     )
 
 
+def sought_as_typed(query: Query) -> Sought:
+    """Seek all words of a query in their order, and its options such as `-n` with their dashes."""
+    phrase = sought_phrase(query.words)
+    options = [re.compile(rf"(?i)(?<![\w-]){re.escape(one)}") for one in _OPTION.findall(query.text)]
+    return phrase._replace(is_in=lambda text: all(one.search(text) for one in options) and phrase.is_in(text))
+
+
+def is_in_passages(sought: Sought, item: Item, passages: Sequence[str]) -> bool:
+    """Tell whether consecutive passages have a phrase or code, as written or as readers see them."""
+    if sought.is_in(written := "".join(passages)):
+        return True
+    seen = markup_reader(item.payload.type) if item.payload else None
+    return bool(seen and (plain := " ".join(map(seen, passages))) != written and sought.is_in(plain))
+
+
+def paragraphs_of(text: str) -> list[str]:
+    """Divide a text whose passages are not at hand."""
+    return [f"{paragraph}\n\n" for paragraph in text.split("\n\n")]
+
+
 def find_passages(
-    sought: Sought, passages: PassageIndex, starts: Starts, text: str
+    sought: Sought, item: Item, passages: PassageIndex, starts: Starts, text: str
 ) -> tuple[int, int] | None:
     """Return the first and the last passage of the first place with a phrase or code."""
     for first, last in passages.find(sought.hashes, starts) if sought.hashes else ():
-        if sought.is_in(text[starts.chars.item(first) : starts.chars.item(last + 1)]):
+        edges = pairwise(starts.chars[first : last + 2].tolist())
+        if is_in_passages(sought, item, [text[start:end] for start, end in edges]):
             return first, last
     return None
 
 
-def is_indexed_as(text: str, item: Item, starts: Starts) -> bool:
+def is_indexed_as(text: str, starts: Starts) -> bool:
     """Tell whether the index has read this text. An import may have read it without its byte order mark."""
     length: int = starts.chars.item(-1)
-    return len(text) == length or (len(text) < length and not _is_whole(item, text) and text[:1] != "\ufeff")
+    return len(text) == length or (
+        len(text) < length and isinstance(text, PartialText) and text[:1] != "\ufeff"
+    )
 
 
 def occurs(db: sqlite3.Connection, held: Held, sought: Sought, text_of: TextOf) -> bool | None:
@@ -83,18 +108,13 @@ def occurs(db: sqlite3.Connection, held: Held, sought: Sought, text_of: TextOf) 
     if passages is not None and sought.hashes not in passages.words:
         return False
     text = text_of(db, held)
-    if passages is None:
+    if passages is None or text is None or not is_indexed_as(text, starts := passages.unpack()):
         return _occurs_in(item, text, sought)
-    starts = passages.unpack()
-    if text is not None and not is_indexed_as(text, item, starts):
-        return _occurs_in(item, text, sought)
-    if text is not None and find_passages(sought, passages, starts, text):
+    if find_passages(sought, item, passages, starts, text) or _occurs_in(item, None, sought):
         return True
-    if sought.hashes in passages.words[HASH_BYTES * starts.words.item(-1) :] and _occurs_in(
-        item, None, sought
-    ):
+    if (whole := whole_text(db, text)) is not text and find_passages(sought, item, passages, starts, whole):
         return True
-    return False if text is not None and _is_whole(item, text) else None
+    return None if isinstance(whole, PartialText) else False
 
 
 def stored_verdict(db: sqlite3.Connection, held: Held, query: Query, text_of: TextOf) -> bool | None:
@@ -118,11 +138,8 @@ def _verdict(query: Query, has: Callable[[Sought], bool | None]) -> bool | None:
 
 
 def _occurs_in(item: Item, text: str | None, sought: Sought) -> bool | None:
-    if any(map(sought.is_in, (item.title, item.excerpt, text or ""))):
+    if sought.is_in(item.title) or sought.is_in(item.excerpt):
         return True
-    return False if text is not None and _is_whole(item, text) else None
-
-
-def _is_whole(item: Item, text: str) -> bool:
-    fits = item.payload is None or item.payload.size <= TEXT_BYTES or not is_text(item.payload)
-    return fits and not isinstance(text, PartialText)
+    if text and is_in_passages(sought, item, paragraphs_of(text)):
+        return True
+    return None if text is None or isinstance(text, PartialText) else False

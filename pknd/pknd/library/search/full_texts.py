@@ -18,6 +18,7 @@ from pkn_protocol.search.documents import full_text_score, text_vector
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
+from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.library.search.local import LocalHit
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.index import IndexReader
@@ -61,7 +62,7 @@ def scored_by_texts(
     for place, vector in vectors.items():
         hit = hits[place]
         score = full_text_score(body_of(hit.held.record), vector, query, statistics, names[hit.held.rowid])
-        found[place] = LocalHit(hit.held, score, hit.passage, hit.confirmed, hit.rank.with_text(score))
+        found[place] = hit.with_score(score)
     return found
 
 
@@ -71,5 +72,5 @@ def vector_here(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf)
         return None
     vector = vector_of(db, held)
     if vector is None and (text := text_of(db, held)) is not None:
-        return text_vector(item, text)
+        return text_vector(item, text, markup_reader(item.payload.type))
     return vector

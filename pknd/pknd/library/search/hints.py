@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from pkn_protocol.control.query import Hit, QueryRequest
 from pkn_protocol.search.filters import TypedFilters
-from pkn_protocol.search.query import Query, Term, stop_languages
+from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.whole import whole_stems
 from pknd.library.search.exact_places import sought_codes
@@ -19,9 +19,12 @@ _AT_THE_BEGINNING = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
 
 
 def hint_for(query: Query, *, found: bool) -> str:
-    """Explain why a query cannot match anything, or why its `*` does not work. Otherwise return ""."""
+    """Say what a query excludes, why it matches nothing, or why its `*` does not work."""
     if _WITHIN.search(query.text) or (not found and _AT_THE_BEGINNING.search(query.text)):
         return "* works only at the end of a word, as in postg*"
+    if excluded := excluded_parts(query.text):
+        words = [f'"{part}"' for part in excluded]
+        return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"
     if found:
         return ""
     words = list(dict.fromkeys(term.word for term in query.terms))
@@ -43,7 +46,7 @@ def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
     """
     if query.phrases or not hits or sought_codes(query):
         return not (query.phrases or hits)
-    terms = [term for term in query.terms if not stop_languages(term.word)]
+    terms = query.telling
     return len(terms) > 1 and all(2 * _count_shown(terms, hit) <= len(terms) for hit in hits)
 
 

@@ -5,9 +5,14 @@ from __future__ import annotations
 import sqlite3
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from itertools import accumulate
+from dataclasses import replace
+from itertools import accumulate, islice
 from typing import NamedTuple
 
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
@@ -16,29 +21,38 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.windows import best_window
 from pkn_protocol.text.passage_index import PassageIndex, Starts, without_heading
 from pkn_protocol.text.term_vector import TermVector
+from pkn_protocol.text.word_hashes import phrase_hashes
 from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.search.exact_places import Sought, find_passages, is_indexed_as, sought_codes, sought_phrase
+from pknd.library.search.exact_places import (
+    Sought,
+    find_passages,
+    is_indexed_as,
+    sought_as_typed,
+    sought_codes,
+    sought_phrase,
+)
 from pknd.library.search.plain_passages import Part, plain_passages
 from pknd.library.search.sections import with_section
-from pknd.library.search.texts import TextOf
+from pknd.library.search.texts import TextOf, whole_text
 from pknd.storage.store.index.term_vectors import passages_of, vector_of
 from pknd.storage.store.records.lookup import Held
 
 _AT_ONCE = 20
 """Texts in memory together."""
+_MOST_TYPED = 8
+"""Places with the typed form of a word that are compared with the best window."""
 _LEAST_CHARS = 140
 """A shorter part is shown with the passage behind it."""
 
 
 class _Indexed(NamedTuple):
-    """A text with its entries in the index. Of a very long one only the first passages are `readable`."""
+    """A text with its entries in the index."""
 
     item: Item
     text: str
     vector: TermVector
     passages: PassageIndex
     starts: Starts
-    readable: int
 
 
 def passage_of(
@@ -63,25 +77,23 @@ def _of_batch(
 ) -> list[Passage | None]:
     # Each step runs for all items in turn, which keeps its code in the CPU's cache.
     exact = [*map(sought_phrase, query.phrases[:1]), *sought_codes(query)]
+    if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.telling):
+        exact.insert(0, sought_as_typed(query))
     texts = [text_of(db, held) for held in items]
     indexed = {
-        at: entry
-        for at, text in enumerate(texts)
-        if text and (entry := _indexed(db, items[at], text, with_words=bool(exact)))
+        at: entry for at, text in enumerate(texts) if text and (entry := _indexed(db, items[at], text))
     }
     matches = {
-        at: entry.vector.find(
-            query.stems, entry.starts.stems.item(0), entry.starts.stems.item(entry.readable)
-        )
+        at: entry.vector.find(query.stems, entry.starts.stems.item(0), entry.starts.stems.item(-1))
         for at, entry in indexed.items()
     }
-    windows = {
-        at: best_window(places, stems, indexed[at].starts, query, weights)
-        for at, (places, stems) in matches.items()
-        if stems
-    }
-    spans = {at: _span(indexed[at], *window, exact) for at, window in windows.items()}
-    parts = {at: _part(indexed[at], *span, matches[at][0].tolist()) for at, span in spans.items()}
+    windows = {at: _window(indexed[at], *found, query, weights) for at, found in matches.items() if found[1]}
+    spans, parts = {}, {}
+    for at, entry in indexed.items():
+        if _reaches_further(entry, windows.get(at), exact):
+            indexed[at] = entry = entry._replace(text=whole_text(db, entry.text))
+        if span := _span(entry, windows.get(at), exact):
+            spans[at], parts[at] = span, _part(entry, *span, matches[at][0].tolist())
     for at, (held, text) in enumerate(zip(items, texts, strict=True)):
         if at not in indexed and isinstance(item := held.record.body, Item):
             parts[at] = Part(
@@ -94,26 +106,64 @@ def _of_batch(
     return [found.get(at) for at in range(len(items))]
 
 
-def _indexed(db: sqlite3.Connection, held: Held, text: str, *, with_words: bool) -> _Indexed | None:
+def _indexed(db: sqlite3.Connection, held: Held, text: str) -> _Indexed | None:
     item, vector = body_of(held.record), vector_of(db, held)
-    passages = passages_of(db, held, with_words=with_words)
-    if passages is None or vector is None or not is_indexed_as(text, item, starts := passages.unpack()):
+    passages = passages_of(db, held)
+    if passages is None or vector is None or not is_indexed_as(text, starts := passages.unpack()):
         return None
-    return _Indexed(item, text, vector, passages, starts, int(starts.chars.searchsorted(len(text))))
+    return _Indexed(item, text, vector, passages, starts)
 
 
-def _span(entry: _Indexed, first: int, last: int, exact: Sequence[Sought]) -> tuple[int, int]:
+def _window(
+    entry: _Indexed, places: NDArray[np.intp], stems: Sequence[int], query: Query, weights: Sequence[float]
+) -> tuple[int, int]:
+    """Choose the `best_window`, or one with the same terms that has a word in the typed form."""
+    starts = entry.starts
+    first, last = best = best_window(places, stems, starts, query, weights)
+    shown = entry.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
+
+    def terms_in(first: int, last: int) -> set[int]:
+        begin, end = places.searchsorted((starts.stems.item(first), starts.stems.item(last + 1))).tolist()
+        return {query.term_numbers[stem] for stem in stems[begin:end]}
+
+    terms = terms_in(*best)
+    for word in (query.terms[number].word for number in sorted(terms, key=lambda at: -weights[at])):
+        if word not in shown and (hashes := phrase_hashes([word])):
+            others = islice(entry.passages.find(hashes, starts), _MOST_TYPED)
+            return next((other for other in others if terms <= terms_in(*other)), best)
+    return best
+
+
+def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[Sought]) -> bool:
+    """Tell whether the passage may lie behind the part of a long text that has been read."""
+    chars = entry.starts.chars.item
+    if len(entry.text) == chars(-1):
+        return False
+    spans = [
+        window,
+        *(next(entry.passages.find(one.hashes, entry.starts), None) for one in exact if one.hashes),
+    ]
+    return any(chars(span[1] + 1) > len(entry.text) for span in spans if span)
+
+
+def _span(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[Sought]) -> tuple[int, int] | None:
     """Choose the range of passages to read: the best window's, unless only others have a phrase or code."""
     starts, chars = entry.starts, entry.starts.chars.item
     for sought in exact:
-        if sought.is_in(entry.text[chars(first) : chars(last + 1)]):
+        if sought.hashes not in entry.passages.words:
+            continue
+        if window and sought.is_in(entry.text[chars(window[0]) : chars(window[1] + 1)]):
             break
-        if span := find_passages(sought, entry.passages, starts, entry.text):
-            first, last = span
+        if span := find_passages(sought, entry.item, entry.passages, starts, entry.text):
+            window = span
             break
-    after = last + 1
+    if window is None:
+        return None
+    first, after = window[0], window[1] + 1
     while (
-        after < entry.readable and chars(after) - chars(first) < _LEAST_CHARS and not starts.headings[after]
+        chars(after) < min(len(entry.text), chars(-1), chars(first) + _LEAST_CHARS)
+        and not starts.headings[after]
+        and entry.text[chars(after) - 1] != PAGE_BREAK
     ):
         after += 1
     return first, after
@@ -131,13 +181,16 @@ def _part(entry: _Indexed, first: int, after: int, places: Sequence[int]) -> Par
         return Part(text, entry.item)
     bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
     within = places[bisect_left(places, bounds[0]) : bisect_left(places, bounds[-1])]
+    if not within:
+        # Only a language without stop words and stemming can mark this phrase.
+        return Part(text, replace(entry.item, lang=""))
     return Part(text, entry.item, {tokens[bisect_right(bounds, place) - 1] for place in within})
 
 
 def located(db: sqlite3.Connection, held: Held, passage: Passage, text: str, item: Item) -> Passage:
     """Name the section of a passage that was cut out of the text `without_heading`."""
     passages = passages_of(db, held, with_words=False)
-    if passages is None or not is_indexed_as(text, item, starts := passages.unpack()):
+    if passages is None or not is_indexed_as(text, starts := passages.unpack()):
         return passage
     after = starts.chars.searchsorted(starts.chars.item(0) + passage.start, "right")
     return with_section(passage, text, item, starts, int(after) - 1)

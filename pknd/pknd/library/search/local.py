@@ -25,6 +25,7 @@ from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.item_passages import passages_for
 from pknd.library.search.outsiders import Outsiders, has_all_words
 from pknd.library.search.ratings import Ratings
+from pknd.library.search.reasons import Reasons
 from pknd.library.search.strangers import LeftOut
 from pknd.library.search.texts import TextOf, no_text
 from pknd.storage.store.contents.blocks import is_complete
@@ -68,6 +69,9 @@ class LocalHit:
     passage: Passage | None
     confirmed: bool
     rank: Rank
+
+    def with_score(self, score: float) -> LocalHit:
+        return LocalHit(self.held, score, self.passage, self.confirmed, self.rank.with_text(score))
 
 
 def statistics_of(
@@ -343,6 +347,8 @@ def _matches(
     needs_text = bool(query.phrases or query.excluded_phrases)
     hashes = [*filter(None, map(phrase_hashes, query.phrases))]
     texts_read = 0
+    # Documents that the caller has scored have their reason, and a phrase is one.
+    reasons = Reasons(query) if isinstance(matches, Matches) and not query.phrases else None
     while part := list(islice(ordered, _EXAMINED_AT_ONCE)):
         least = part[-1][1]
         if hashes:
@@ -360,6 +366,8 @@ def _matches(
             if not isinstance(held.record.body, Item):
                 continue
             if admit is not None and not admit(held):
+                continue
+            if reasons is not None and not reasons.admit(db, held, text_of):
                 continue
             confirmed = True
             if needs_text:

@@ -19,8 +19,10 @@ from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.peer_query import PeerHit
 from pknd.library.search.query_filters import admits, taken_back
 from pknd.library.search.ratings import Ratings
+from pknd.library.search.reasons import Reasons
 from pknd.library.search.results import Findings
 from pknd.library.search.texts import TEXT_BYTES, no_text
+from pknd.library.search.typed_order import TypedOrder
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -79,7 +81,7 @@ class PeerAnswers:
         gone = taken_back(db, (record for cid, record in records.items() if cid not in held))
         ratings = Ratings(db, view.distances, view.weights, now, view.colleagues)
         outsiders = Outsiders(db, view, weights := self._config.config.rank_weights)
-        found = {}
+        found, reasons, order = {}, Reasons(state.query), TypedOrder(state.query, state.statistics)
         for cid, record in records.items():
             supplier = supply.supplier if (supply := state.supplies.get(cid)) else None
             if cid in state.ranks:
@@ -95,11 +97,12 @@ class PeerAnswers:
             found_by = without_sketch(record) if record.author in view.doubted else record
             stems = None if has_page(record) else _stems_here(db, one, state)
             text = text_score(found_by, state.query, state.statistics, stems, counted_web_page(db, record))
-            if text is None:
+            if text is None or (one.rowid and not reasons.admit(db, one, state.text_of)):
                 continue
             verdict = stored_verdict(db, one, state.query, state.text_of if one.rowid else no_text)
             if verdict is False:
                 continue
+            text += order.lead(db, one, state.text_of if one.rowid else no_text)
             if state.question is not None:
                 text = state.question.text_score(db, one, text)
             hit = LocalHit(one, text, None, bool(verdict), Rank(text, 1.0, 1.0, 1.0))

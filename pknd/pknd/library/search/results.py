@@ -68,6 +68,8 @@ class Findings:
     arriving: bool = False
     is_typing: bool = False
     """The last word is unfinished. The next key replaces these hits, so they are not rescored."""
+    by_parts: Collection[int] = ()
+    """Documents that have a word of the query only within a compound."""
     comments: CommentsFound = field(default_factory=dict)
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
@@ -207,6 +209,7 @@ class Presenter:
             marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
             section="" if passage is None else passage.section,
             fragment="" if passage is None else fragment_of(passage),
+            page=None if passage is None else passage.page,
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in findings.confirmed,
             by_meaning=question is not None and question.is_sole_reason(cid),
@@ -244,13 +247,13 @@ class Presenter:
             for cid in ids
             if cid not in found.passages and (cid not in found.peer_passages or text_of(db, found.held[cid]))
         ]
-        by_compounds = defaultdict[tuple[Parted, ...], list[Held]](list)
+        by_compounds = defaultdict[tuple[bool, tuple[Parted, ...]], list[Held]](list)
         for held in new:
-            by_compounds[tuple(word for word in found.understood.parted if held.rowid in word.docs)].append(
-                held
-            )
-        for parted, items in by_compounds.items():
-            query, statistics = with_parts(found.query, parted, found.statistics)
+            parted = tuple(word for word in found.understood.parted if held.rowid in word.docs)
+            by_compounds[held.rowid in found.by_parts, parted].append(held)
+        for (is_part, parted), items in by_compounds.items():
+            wider = found.understood.wider if is_part else None
+            query, statistics = with_parts(wider or found.query, parted, found.statistics)
             for held, passage in zip(items, passages_for(db, items, query, statistics, text_of), strict=True):
                 if found.question is not None:
                     passage = found.question.passage(db, held, query, passage, text_of)

@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import parse_query, wanted_text, without_phrases
+from pkn_protocol.search.query import parse_query, wanted_text, with_straight_quotes, without_phrases
 from pkn_protocol.text.asked import plain_words
 from pknd.base.services import QueryUpdate
 
@@ -41,7 +41,7 @@ async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> 
         # A peer has the word that was taken for a typing error.
         second = await final_result(ask(replace(request, as_typed=True)))
         second = second if second.hits else first
-    elif not first.hits and '"' in request.query:
+    elif not first.hits and '"' in with_straight_quotes(request.query):
         second = await _without_phrases(request, first, ask)
     else:
         return first

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from urllib.parse import quote
 
+from pkn_protocol.file_formats import PAGE_BREAK, PAGE_NAMES, document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.passage_index import Starts
@@ -42,7 +43,11 @@ def with_section(passage: Passage, text: str, item: Item, starts: Starts, number
         target = ""
     if section == item.title and top < _NEAR_CHARS:
         section = name = ""
-    return Passage(passage.text, begin, passage.marks, section, name, target)
+    page, kind = None, item.payload and document_format(item.payload.type, item.name)
+    if kind and kind.suffixes[0] in PAGE_NAMES and PAGE_BREAK in text:
+        page = text.count(PAGE_BREAK, 0, begin) + 1
+        section = f"{PAGE_NAMES[kind.suffixes[0]]} {page}"
+    return Passage(passage.text, begin, passage.marks, section, name, target, page)
 
 
 def fragment_of(passage: Passage) -> str:

@@ -15,12 +15,13 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.filters import TypedFilters, split_filters
 from pkn_protocol.search.patience import PeerCandidate
-from pkn_protocol.search.query import BadQuery, EmptyQuery, sent_part
+from pkn_protocol.search.query import BadQuery, EmptyQuery, excluded_parts, sent_part
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.base.errors import DomainError
 from pknd.base.services import QueryUpdate
 from pknd.library.reading.summaries import Holders
 from pknd.library.search.comments import with_commented
+from pknd.library.search.compound_parts import CompoundParts, by_parts
 from pknd.library.search.compounds import with_parted
 from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.hints import hint_for, is_poor, typed_filters
@@ -36,6 +37,7 @@ from pknd.library.search.results import Findings, Presenter, Shown
 from pknd.library.search.second_try import with_second_try
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
+from pknd.library.search.typed_order import TypedOrder
 from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
 from pknd.library.search.waiting import Round, Silences
@@ -49,6 +51,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, is_mostly_english, query_languages
 from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.records.lookup import Filter
 
 _MORE_THAN_SHOWN = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
@@ -84,6 +87,7 @@ class Queries:
         self._sync = sync
         self._fetcher = fetcher
         self._strangers = Strangers()
+        self._parts = CompoundParts()
         texts = Texts(env.store.files)
         self._text_of = texts.of
         self._holders = holders
@@ -258,6 +262,10 @@ class Queries:
                 db, hits, query, statistics, text_of=text_of, doubted=view.doubted, index=index
             )
         hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
+        if wider := found.understood.wider:
+            more = by_parts(db, index, hits, query, wider, ranked_for)
+            hits, found.by_parts = [*({hit.held.rowid: hit for hit in hits} | more).values()], set(more)
+        hits = TypedOrder(query, statistics).applied(db, index, hits, text_of, ranked_for)
         hits, found.comments = with_commented(
             db,
             hits,
@@ -303,8 +311,11 @@ class Queries:
             words, typed = split_filters(request.query)
             langs = query_languages(db, self._config.config.lang)
             wanted = wanted_by(db, view, request, typed, self._env.now())
+            # Filters may leave few of the texts that have the whole words.
+            enough = request.limit if wanted == Filter(now=wanted.now) else _MOST_MATCHES
+            widen = partial(self._parts.widened, db, index, langs=langs, limit=enough)
             understood = understand(
-                db, index, words, langs, wanted, text_of=self._text_of, as_typed=request.as_typed
+                db, index, words, langs, wanted, text_of=self._text_of, as_typed=request.as_typed, widen=widen
             )
         except BadQuery as error:
             if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
@@ -393,6 +404,7 @@ class Queries:
             elapsed_ms=(self._env.monotonic() - began) * 1000,
             hits=shown.hits,
             hint=hint_for(found.query, found=bool(shown.hits)),
+            excluded=excluded_parts(found.query.text),
             did_you_mean=shown.meant,
             corrected=found.understood.corrected,
             arriving=found.arriving,

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable
+from functools import partial
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.passage_index import without_heading
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -18,7 +20,7 @@ from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.web_pages import web_page_text
 
 TEXT_BYTES = 512 * 1024
-"""Number of bytes at the start of a text that are searched for phrases and passages."""
+"""Bytes of a text that are read at first. The rest is read if the index points there."""
 
 
 REMEMBERED_CHARS = 4 * 1024 * 1024
@@ -34,6 +36,16 @@ class PartialText(str):
     __slots__ = ()
 
 
+class Beginning(PartialText):
+    """The first `TEXT_BYTES` of a text, with the function that reads all that the index has."""
+
+    read_all: Callable[[sqlite3.Connection], str | None]
+
+
+def whole_text(db: sqlite3.Connection, text: str) -> str:
+    return (text.read_all(db) or text) if isinstance(text, Beginning) else text
+
+
 class Texts:
     """Reader of item texts for search. `for_peers` omits saved web pages, so they are not quoted to peers."""
 
@@ -43,22 +55,31 @@ class Texts:
 
     def of(self, db: sqlite3.Connection, held: Held) -> str | None:
         """Return the visible text of an item; None if it is not here."""
-        item = held.record.body
-        if (
-            document_of(held.record)
-            and (found := document_text(db, held.rowid, most=TEXT_BYTES))
-            and found.text
-        ):
+        return self._read(db, held, is_whole=False)
+
+    def _read(self, db: sqlite3.Connection, held: Held, *, is_whole: bool) -> str | None:
+        item, most = held.record.body, ANALYSED_TEXT_BYTES if is_whole else TEXT_BYTES
+        found = document_of(held.record) and document_text(db, held.rowid, most=0 if is_whole else most)
+        if found and found.text:
             # The cut may have taken a part of a character.
-            return PartialText(found.text) if len(found.text.encode()) > TEXT_BYTES - 4 else found.text
-        text = read_text(db, self._files, held, most=TEXT_BYTES)
+            is_cut = not is_whole and len(found.text.encode()) > most - 4
+            return self._beginning(found.text, held) if is_cut else found.text
+        text = read_text(db, self._files, held, most=most)
         if isinstance(item, Item) and has_page(held.record):
             web_page = None if self._for_peers else web_page_text(db, held.record)
             both = f"{text or ''}\n\n{without_heading(web_page or item.excerpt, item.title)}".strip()
             return PartialText(both) if web_page is None else both
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
-        return seen_text(text, item.payload.type)
+        text = seen_text(text, item.payload.type)
+        if item.payload.size <= most:
+            return text
+        return PartialText(text) if is_whole else self._beginning(text, held)
+
+    def _beginning(self, text: str, held: Held) -> Beginning:
+        beginning = Beginning(text)
+        beginning.read_all = partial(self._read, held=held, is_whole=True)
+        return beginning
 
 
 def no_text(_db: sqlite3.Connection, _held: Held) -> None:

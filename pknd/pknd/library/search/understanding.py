@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
@@ -22,7 +23,7 @@ from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Words
-from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
 MOST_WORDS = 3
@@ -145,6 +146,8 @@ class Understood:
     parted: Sequence[Parted] = ()
     meant: tuple[Suggestion, ...] = ()
     corrected: tuple[Suggestion, ...] = ()
+    wider: Query | None = None
+    """The query with the compounds that have its words, if there are any."""
 
 
 def understand(
@@ -156,6 +159,7 @@ def understand(
     *,
     text_of: TextOf,
     as_typed: bool = False,
+    widen: Callable[[Query], Query | None] | None = None,
 ) -> Understood:
     """Parse a query that has no filters, and add prefix matches, compounds and spelling corrections.
 
@@ -164,17 +168,27 @@ def understand(
     Raises:
         BadQuery: the query cannot be parsed.
     """
-    query = parse_query(words, langs, lambda word: stems_beginning_with(db, word, langs))
-    query = joined(db, index, query, langs)
+    completions: list[str] = []
+
+    def complete(beginning: str) -> set[int]:
+        completions.extend(found := words_beginning_with(db, beginning))
+        return stems_of_words(found, langs)
+
+    query = parse_query(words, langs, complete)
+    query = joined(db, index, replace(query, other_words=tuple(completions)), langs)
     index.look_up(query.keys)
     unknown = unknown_words(query, index)
     in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]
+    if wider := widen(query) if widen else None:
+        unknown = [word for word in unknown_words(wider, index) if word in unknown]
     meant = suggestions(db, index, query, unknown, langs, wanted, text_of)
     # More unknown words are another language or subject, and no slips.
     corrected = () if as_typed or len(unknown) > MOST_WORDS else _mistyped(query, meant)
-    query = query.also_matching({one.word: parse_query(one.instead, langs).stems for one in corrected})
-    return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected)
+    for one in corrected:
+        more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
+        query, wider = query.also_matching(*more), wider and wider.also_matching(*more)
+    return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected, wider)
 
 
 def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:

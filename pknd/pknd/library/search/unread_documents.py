@@ -21,10 +21,11 @@ from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
+from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
-from pknd.storage.store.index.document_texts import DocumentText, document_text, put_text
+from pknd.storage.store.index.document_texts import DocumentText, put_text
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
@@ -42,7 +43,7 @@ class Unread:
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
     `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
-    such as a PDF. `is_extracted`: `text` is from an earlier extraction, and only its passages are missing.
+    such as a PDF.
     """
 
     doc: int
@@ -54,13 +55,12 @@ class Unread:
     text: str | None
     extracted: DocumentText | None = None
     outdated: bool = False
-    is_extracted: bool = False
 
     @property
     def file(self) -> Payload | None:
         """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
-        item, is_due = self.record.body, self.is_here and not self.is_extracted
-        return item.payload if isinstance(item, Item) and is_due and document_of(self.record) else None
+        item = self.record.body
+        return item.payload if isinstance(item, Item) and self.is_here and document_of(self.record) else None
 
 
 @value_class
@@ -110,10 +110,6 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         if held is None:
             continue
         text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
-        lacks_passages = is_whole and is_here and not outdated and not term_vectors.passages_of(db, held)
-        stored = document_text(db, doc) if lacks_passages else None
-        extracted = stored.text if stored is not None and stored.problem is None else ""
-        text = extracted or text
         doubted = held.record.author in all_in_doubt
         found.append(
             Unread(
@@ -125,7 +121,6 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
                 doubted,
                 text,
                 outdated=bool(outdated),
-                is_extracted=bool(extracted),
             )
         )
         size += 0 if text is None else len(text)
@@ -168,7 +163,7 @@ def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
         return None, None
     seen = seen_text(source, item.payload.type)
     stems = item_stems(item, seen)
-    text = indexed_text(item, seen, stems)
+    text = indexed_text(item, seen, stems, markup_reader(item.payload.type))
     if one.text is None or one.is_whole or item.lang is None:
         return text, None
     return text, (stems if seen == one.text else item_stems(item, one.text)).analysed

@@ -69,7 +69,7 @@ def test_the_text_is_what_its_program_shows(reader: MediaReader) -> None:
         "word/notes.xml": xml(paragraph("footnote")),
     }
     assert read(reader, ".docx", zipped(parts)).text == "box\n\nrake | hoe\n\nfootnote"
-    assert read(reader, ".pptx", pptx("first", "second")).text == "first\n\nsecond"
+    assert read(reader, ".pptx", pptx("first", "second")).text == "first\n\n\fsecond"
     cells = '<c s="1"><v>45356</v></c><c><v>1.1000000000000001</v></c><c t="inlineStr"><is><t>kg</t></is></c>'
     assert read(reader, ".xlsx", xlsx("seed", cells)).text == "seed | 2024-03-05 | 1.1 | kg"
     assert read(reader, ".eml", eml("Hello", docx("beds"))).text == "Hello\n\nAttachment: plan.docx\n\nbeds"

@@ -67,7 +67,7 @@ def test_a_recording_is_called_by_artist_and_title(reader: MediaReader, kind: st
 def test_the_text_of_a_pdf_is_read(reader: MediaReader) -> None:
     data = pdf("The bound-\nary layer", "Grüße", title="Drag")
     assert facts(reader, "application/pdf", data) == Facts(
-        "Drag", pages=2, text="The boundary layer\n\nGrüße"
+        "Drag", pages=2, text="The boundary layer\n\n\fGrüße"
     )
 
 

@@ -93,7 +93,7 @@ def test_a_text_of_words_that_occur_once_or_twice_scores_as_its_sketch(
         ),
     )
     ingest(db, record, now=NOW)
-    for asked in ("wing", "tail birds", "ornithology"):
+    for asked in ("wing", "tail", "ornithology"):
         before, after = scores(db, asked, {record.id: text})
         assert after == pytest.approx(before)
 

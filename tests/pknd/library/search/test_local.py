@@ -16,9 +16,9 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.library.search import exact_places
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.local import LocalHit, local_query, search, statistics_of, told_statistics
+from pknd.library.search.texts import PartialText
 from pknd.storage.store.index.index import IndexReader, collection, languages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
@@ -153,12 +153,11 @@ def test_a_phrase_is_confirmed_by_the_text_and_flagged_where_there_is_none(
 
 
 def test_of_a_text_that_was_cut_a_phrase_beyond_the_cut_is_not_denied(
-    db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch
+    db: sqlite3.Connection, anna: Person
 ) -> None:
-    monkeypatch.setattr(exact_places, "TEXT_BYTES", 19)
     record = written(anna, "Long", "a layer, a boundary, and a boundary layer")
     ingest(db, record, now=NOW)
-    (hit,) = find(db, '"boundary layer"', held={record.id: "a layer, a boundary"})
+    (hit,) = find(db, '"boundary layer"', held={record.id: PartialText("a layer, a boundary")})
     assert not hit.confirmed
 
 

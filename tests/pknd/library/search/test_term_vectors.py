@@ -13,6 +13,7 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.term_vector import term_vector
 from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
+from pknd.formats.capture.syntax.marks import seen_words
 from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.local import local_query, statistics_of
@@ -82,7 +83,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         assert isinstance(record.body, Item)
         rowid = ingest(db, record, now=NOW).rowid
         set_complete(db, rowid)
-        add_document(db, rowid, record, public=True, text=text_stems(record.body, text))
+        add_document(db, rowid, record, public=True, text=text_stems(record.body, text, seen_words))
         held[record.id] = text
         unread.append(Unread(rowid, record, True, True, True, False, text))
 

@@ -24,13 +24,15 @@ _BETWEEN_WORDS = (
     "aside|audio|blockquote|br|center|dd|details|div|dl|dt|figcaption|figure|h[1-6]|hr|iframe|img|li|ol|p"
     "|path|picture|pre|section|source|summary|svg|table|tbody|td|th|thead|tr|ul|video"
 )
+_TAG_WITHIN_WORDS = re.compile(rf"</?(?:{_WITHIN_WORDS})(?:\s[^<>]*)?/?>")
+_DEFINITION = re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
 _BLOCKS: Sequence[_Rule] = (
     # A passage begins inside of a link.
     ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
     (">", re.compile(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
     # Lines of marks alone: fences, rules, underlines of headings, the lines below the heads of tables.
     ("", re.compile(r"^[ \t]*(?:(?:```|~~~|:::)[^\n`]*|[-=*_|:+][-=*_|:+ \t]{2,})\r?$", re.MULTILINE), ""),
-    ("]:", re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE), ""),
+    ("]:", _DEFINITION, ""),
     ("!!!", re.compile(r'^ *!!! +\w+(?: +"(.*)")?', re.MULTILINE), r"\1"),
     ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
     ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
@@ -46,9 +48,9 @@ _INLINE: Sequence[_Rule] = (
     ("![", re.compile(rf"!\[{_WORDS}\]{_TARGET}"), r"\1"),
     ("](", re.compile(rf"\[{_WORDS}\]{_TARGET}"), r"\1"),
     ("[[", re.compile(r"!?\[\[(?:[^\[\]|\n]*\||#)?([^\[\]\n]+)\]\]"), r"\1"),
-    ("][", re.compile(r"(?<!\w)!?\[([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
+    ("][", re.compile(r"!?\[(?<![A-Za-z0-9_]\[)([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
     ("<", re.compile(r"<((?:https?://|mailto:|[\w.+-]+@)[^<>\s]+)>"), r"\1"),
-    ("</", re.compile(rf"</?(?:{_WITHIN_WORDS})(?:\s[^<>]*)?/?>"), ""),
+    ("</", _TAG_WITHIN_WORDS, ""),
     ("<", re.compile(rf"</?(?:{_BETWEEN_WORDS})(?:\s[^<>]*)?/?>"), " "),
     ("**", re.compile(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
     ("__", re.compile(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
@@ -65,6 +67,24 @@ _RARE: Sequence[_Rule] = (
     ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
 )
 """Signs that may be syntax. An excerpt keeps them, and a search for words looks past them."""
+_SEEN: Sequence[_Rule] = (
+    # A picture in the web is shown as a link with its words.
+    ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_WORDS}\](?!\(https?:){_TARGET}"), " "),
+    ("]:", _DEFINITION, ""),
+    ("```", re.compile(r"```.*"), ""),
+    ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
+    *_INLINE,
+    *_RARE,
+    # The other half of these stands in another passage, or they stand within a word.
+    ("](", re.compile(rf"\]{_TARGET}"), ""),
+    ("<", _TAG_WITHIN_WORDS, ""),
+    ("", re.compile(r"[\[\]*]"), ""),
+)
+_AFFECTS_WORDS = re.compile(
+    r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]:\w]|(?<=\[)(?:\^|x\])|(?<=<)[a-z!/]|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
+    r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]|(?<=```)\w)"
+)
+"""Markup that has words of its own, or stands within a word."""
 _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
 _SIGNS = "!#*+-:<=>[\\]^_`{|~"
 _MASKS = "".join(chr(0xFDD0 + number) for number in range(len(_SIGNS)))
@@ -106,6 +126,16 @@ def plain_markdown(text: str) -> str:
 def plain_prose(text: str) -> str:
     """Strip Markdown syntax, pictures and table borders."""
     return _plain(text, (*_BLOCKS, *_PICTURES, *_INLINE, ("|", _TABLE_ROW, _cells)))
+
+
+def seen_words(passage: str) -> str:
+    """Strip the markup of a passage if readers see other words than its source has. Otherwise return it."""
+    return _plain(passage, _SEEN, has_blocks=False) if _AFFECTS_WORDS.search(passage) else passage
+
+
+def markup_reader(media_type: str) -> Callable[[str], str] | None:
+    """Return `seen_words` for Markdown. Other texts are searched as they stand."""
+    return seen_words if media_type.startswith("text/markdown") else None
 
 
 def traced_markdown(text: str) -> Traced:

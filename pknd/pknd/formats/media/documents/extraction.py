@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Sequence
 from importlib import import_module
 from typing import BinaryIO
 
-from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, FileFormat, suffix_of
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
 from pknd.formats.media.documents.blocks import Element, element, paragraphs
 from pknd.formats.media.facts import Facts, Hidden, Problem
 
@@ -67,7 +68,8 @@ class Extraction:
         """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
         self.expected = ""
         """Text that the layout must have, from a second and simpler reading of the file."""
-        self._chars = 0
+        self._chars = self._breaks = 0
+        self._is_on_page = False
         self._until = time.perf_counter() + _SECONDS
         self._worked = time.process_time()
 
@@ -84,22 +86,35 @@ class Extraction:
         if self.dated is None and moment is not None and moment in _DATES_MS:
             self.dated = moment
 
+    def begin_page(self) -> None:
+        """Begin a page or slide. Empty and hidden ones have numbers too."""
+        self._breaks += self._is_on_page
+        self._is_on_page = True
+
     def add(self, text: str, *, is_timed: bool = True) -> None:
         """Add a paragraph. Raises Unreadable at a limit."""
         if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
-            self.lines.append("\n".join(text.splitlines()))
-            self._chars += len(text) + 2
+            self.lines.append(PAGE_BREAK * self._breaks + "\n".join(text.splitlines()))
+            self._chars += len(text) + 2 + self._breaks
+            self._breaks = 0
         if self._chars > TEXT_CHARS:
             raise Unreadable(Problem.TOO_LARGE)
         if is_timed:
             self.check_time()
 
-    def show(self, block: Element) -> None:
-        """Add a block that was read to the text and to the layout. Raises Unreadable if it is too long."""
+    def show(self, block: Element, pages: Sequence[int] = ()) -> None:
+        """Add a block that was read to the text and to the layout. Raises Unreadable if it is too long.
+
+        `pages` are the positions of the children at which a page begins.
+        """
         if self.layout is not None:
             self.layout.append(block)
-        for text in paragraphs(block):
-            self.add(text, is_timed=False)
+        begun = Counter(pages)
+        for at, part in enumerate(block if pages else [block]):
+            for _ in range(begun[at]):
+                self.begin_page()
+            for text in paragraphs(part):
+                self.add(text, is_timed=False)
 
     @property
     def is_late(self) -> bool:

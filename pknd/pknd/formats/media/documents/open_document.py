@@ -68,7 +68,7 @@ def read_open_document(file: BinaryIO, found: Extraction) -> None:
     content = package.tree(_CONTENT, found)
     styles.add(content)
     blocks.is_at_top = True
-    found.show(blocks.of(body := next(content.iter("{*}body"), content)))
+    found.show(blocks.of(body := next(content.iter("{*}body"), content)), blocks.pages)
     if found.layout is not None:
         found.expected = " ".join(blocks.all_text(body))
     texts = [text for one in margins for text in paragraphs(one) if any(map(str.isalpha, text))]
@@ -82,6 +82,7 @@ class _Blocks:
 
     def __init__(self, styles: OpenStyles, found: Extraction) -> None:
         self.notes: list[Element] = []
+        self.pages: list[int] = []
         self.is_at_top = False
         self._styles = styles
         self._found = found
@@ -132,6 +133,8 @@ class _Blocks:
 
     def _add(self, source: Element, into: Element) -> None:
         name = name_of(source)
+        if name == "page":
+            self.pages.append(len(into))
         if name in _NO_TEXT or self._is_hidden(source):
             return
         match name:

@@ -22,6 +22,7 @@ def read_pdf(file: BinaryIO, found: Extraction) -> None:
         if day := _DAY.match(_stated(document, "CreationDate")):
             found.offer_date(moment_of("-".join(day.groups())))
         for number in range(len(document)):
+            found.begin_page()
             try:
                 with closing(document[number]) as page, closing(page.get_textpage()) as text:
                     # PDFium joins a word that a line break divides, and `add` removes its mark.

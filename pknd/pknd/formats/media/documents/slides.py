@@ -24,6 +24,7 @@ def read_pptx(file: BinaryIO, found: Extraction) -> None:
     parts = [slides[key] for key in order if key in slides] or package.numbered("ppt/slides/slide")
     for part in parts:
         found.check_time()
+        found.begin_page()
         slide = package.tree(part, found)
         if slide.get("show") in ("0", "false"):
             found.hidden.add(Hidden.SLIDES)

@@ -21,7 +21,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import length_of, tag_stems, terms_of, without_sketch
-from pkn_protocol.search.names import names_of
+from pkn_protocol.search.names import names_of, title_keys
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import BadSketch, Sketch
 from pkn_protocol.text.sketches import decode_sketches
@@ -85,7 +85,8 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
         terms = terms_of(believed, one.text, counted_web_page(db, one.record))
-        others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
+        keys = title_keys(believed.body) if isinstance(believed.body, Item) else {}
+        others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, keys | terms.names))
         lengths[one.rowid] = terms.length
     heads = [
         (one.rowid, lengths[one.rowid], one.public, getattr(one.record.body, "lang", None) or "")
@@ -120,7 +121,7 @@ def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list
         tags, names = tag_stems(item), names_of(item)
         length = length_of(stems, tags)
         found.append(Sketched(one.rowid, length, one.public, names))
-        named.append(IndexedTerms(one.rowid, {}, length, one.public, names))
+        named.append(IndexedTerms(one.rowid, {}, length, one.public, title_keys(item) | names))
     lengths = {one.doc: one.length for one in named}
     return lengths, [postings_of_sketches(found, decoded.entries), postings_of(named)]
 
@@ -307,6 +308,21 @@ class IndexReader:
                 for doc in found.keys() & kinds.keys():
                     found[doc][stem] = kinds[doc]
         return found
+
+    def named(self, key: int) -> list[int]:
+        """List the documents with a name posting, removed ones included."""
+        return [
+            doc for entries, _ in self.list_of(name_of(key)).names() for doc in documents_of(entries).tolist()
+        ]
+
+    def with_all(self, terms: Iterable[frozenset[int]]) -> list[int]:
+        """List the documents that have a stem of each term."""
+        rarest, *others = sorted(terms, key=lambda stems: sum(len(self.list_of(stem)) for stem in stems))
+        docs = self.documents(rarest)[0]
+        for stems in others:
+            if len(docs):
+                docs = docs[np.any([one.among(docs)[0] for one in map(self.list_of, stems) if one], axis=0)]
+        return list(docs.tolist())
 
     def held(self, stems: Iterable[int]) -> frozenset[int]:
         """Pick the stems that some document has, or had."""

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from dataclasses import replace
+from itertools import islice
 
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.bookmarks import has_page
@@ -17,6 +19,8 @@ from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.rows import insert_rows
+
+_WORDS = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
 
 
 def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
@@ -54,12 +58,26 @@ def passages_of(db: sqlite3.Connection, held: Held, *, with_words: bool = True) 
 
 def without_hashes(db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]) -> set[int]:
     """Pick the documents that surely lack one of some phrases, which are given by their word hashes."""
-    rows = db.execute(
-        "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))",
-        (json.dumps(docs),),
-    )
+    rows = db.execute(_WORDS, (json.dumps(docs),))
     # Python finds bytes several times as fast as SQLite's instr.
     return {doc for doc, words in rows if not all(map(words.__contains__, phrases))}
+
+
+def with_hashes(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> list[int]:
+    """Pick the documents that have some word hashes in a row."""
+    return [doc for doc, words in db.execute(_WORDS, (json.dumps(docs),)) if hashes in words]
+
+
+def newest_with_hashes(
+    db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], *, most: int
+) -> list[int]:
+    """Go through all texts in some languages for word hashes in a row."""
+    statement = (
+        "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
+        " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
+    )
+    with closing(db.execute(statement, (json.dumps(langs),))) as rows:
+        return list(islice((doc for doc, words in rows if hashes in words), most))
 
 
 def with_stems_in_a_row(

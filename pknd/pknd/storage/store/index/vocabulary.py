@@ -60,8 +60,34 @@ def count_some(db: sqlite3.Connection) -> None:
     db.execute("DELETE FROM uncounted_words WHERE doc <= ?", (last,))
 
 
+def word_list(db: sqlite3.Connection, doc: int) -> str:
+    """Return a document's words, one a line."""
+    row = db.execute("SELECT words FROM document_words WHERE doc = ?", (doc,)).fetchone()
+    return "" if row is None else str(row[0])
+
+
+def long_words(db: sqlite3.Connection, least_chars: int) -> str:
+    """Return all words of some length, each between line feeds."""
+    [counted] = db.execute(
+        "SELECT group_concat(word, x'0a') FROM word WHERE length(word) >= ?", (least_chars,)
+    ).fetchone()
+    others: set[str] = set()
+    for (words,) in db.execute(f"SELECT words FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?", (_MOST_READ,)):  # noqa: S608
+        others.update(words.split("\n"))
+    return "\n".join(("", counted or "", *(word for word in others if len(word) >= least_chars), ""))
+
+
 def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collection[str]) -> set[int]:
     """Return the stems of the words with a prefix, in the given languages."""
+    return stems_of_words(words_beginning_with(db, beginning), langs)
+
+
+def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
+    return {stem for word in words for stem in word_stems(word, langs)}
+
+
+def words_beginning_with(db: sqlite3.Connection, beginning: str) -> list[str]:
+    """List the words with a prefix that most documents have."""
     sought = listed_form(beginning)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
@@ -76,7 +102,7 @@ def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collecti
             counts.update(
                 sought + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
             )
-    return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in word_stems(found, langs)}
+    return [word for word, _ in counts.most_common(MOST_WORDS)]
 
 
 def _listed(record: Record, words: str) -> str:

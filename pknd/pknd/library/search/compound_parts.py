@@ -1,0 +1,101 @@
+"""Matching of a word within compounds: "Antrag" in "Urlaubsantrag" (SPEC, Search, Compounds)."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Callable, Collection, Iterator, Sequence
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.search.names import MOST_WORDS
+from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.text.inflection import spelt_stems, word_stems
+from pkn_protocol.text.languages import primary
+from pkn_protocol.text.vocabulary import listed_form
+from pknd.base.memo import Memo, Slot
+from pknd.library.search.local import LocalHit, statistics_of
+from pknd.storage.store.index.changes import changes
+from pknd.storage.store.index.index import IndexReader, in_other_languages
+from pknd.storage.store.index.vocabulary import long_words, stems_of_words
+
+_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
+_LEAST_PART, _LEAST_STEM = 3, 5
+"""A shorter stem stands in too many other words, as `reis` of Reise does in Einkaufspreis."""
+_ENDING = re.compile("[aeo]?[nrst]?")
+_MOST_COMPOUNDS = 40
+"""Of one word, the shortest first."""
+_MOST_PLACES = 2000
+_SHARE = 0.5
+"""Of the score that a text would have with the whole word."""
+
+
+class CompoundParts:
+    """Finder of compounds. It keeps the long words of the index as one string, until the index changes."""
+
+    def __init__(self) -> None:
+        self._words = Memo(1)
+
+    def widened(
+        self, db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], limit: int
+    ) -> Query | None:
+        """Let a query's words match their compounds too. Return None if that could add no result."""
+        spoken = _LANGUAGES.intersection(map(primary, langs))
+        if not (spoken and query.telling and query.unquoted):
+            return None
+        if len(index.with_all(term.stems for term in query.telling)) >= limit:
+            return None
+        free = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
+        if len(free) > MOST_WORDS:
+            free = [term for term in free if not index.held(term.stems)][:MOST_WORDS]
+        slot: Slot[str] = self._words.slot(None, stamp=changes(db))
+        listed, wider = slot.value or slot.keep(long_words(db, 2 * _LEAST_PART)), query
+        for term in free:
+            found = set(_compounds(listed, term.word, spoken, index))
+            words = sorted(sorted(found), key=len)[:_MOST_COMPOUNDS]
+            if stems := index.held(stems_of_words(words, spoken) - term.stems):
+                docs = index.documents(stems)[0].tolist()
+                if len(in_other_languages(db, docs, spoken)) < len(docs):
+                    wider = wider.also_matching({term.word: stems}, words)
+        return None if wider is query else wider
+
+
+def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
+    stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _LEAST_STEM}
+    for part in {listed_form(word), *stems} if len(word) >= _LEAST_PART else ():
+        end = 0
+        for _ in range(_MOST_PLACES):
+            if (at := listed.find(part, end)) < 0:
+                break
+            end = listed.index("\n", at)
+            before, after = listed[listed.rindex("\n", 0, at) + 1 : at], listed[at + len(part) : end]
+            others = [one for one in (before, "" if _ENDING.fullmatch(after) else after) if one]
+            if min(map(len, others), default=0) < _LEAST_PART:
+                continue
+            # Three letters occur by chance, so the rest must be a word.
+            if len(part) > _LEAST_PART or (len(others) == 1 and index.held(word_stems(others[0], langs))):
+                yield before + part + after
+
+
+def by_parts(
+    db: sqlite3.Connection,
+    index: IndexReader,
+    hits: Sequence[LocalHit],
+    query: Query,
+    wider: Query,
+    ranked: Callable[..., list[LocalHit]],
+) -> dict[int, LocalHit]:
+    """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
+    whole = set(index.with_all(term.stems for term in query.telling))
+    compounded = set(index.documents(wider.stems - query.stems)[0].tolist()) - whole
+    found = [
+        hit
+        for hit in ranked(wider, statistics=statistics_of(db, wider, index))
+        if hit.held.rowid in compounded and primary(body_of(hit.held.record).lang or "") in _LANGUAGES
+    ]
+    scores = {hit.held.rowid: hit.text_score for hit in hits}
+    best = max((hit.text_score for hit in found), default=1.0)
+    share = _SHARE * min([1.0, *(scores[doc] / best for doc in whole & scores.keys())])
+    return {
+        hit.held.rowid: hit.with_score(max(share * hit.text_score, scores.get(hit.held.rowid, 0.0)))
+        for hit in found
+    }

@@ -1,0 +1,141 @@
+"""Matches of a query as it was typed: whole titles, words in their order, and pasted commands.
+
+Stems cannot find all of these, since they lack stop words and order (SPEC, Search, The typed order).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.search.names import naming_terms, title_key, title_word_key
+from pkn_protocol.search.phrases import folded
+from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.asked import plain_words
+from pkn_protocol.text.forms import TOLD_APART
+from pkn_protocol.text.languages import STEMMERS, primary
+from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
+from pknd.library.search.exact_places import occurs, sought_as_typed
+from pknd.library.search.local import LocalHit
+from pknd.library.search.texts import TextOf
+from pknd.storage.store.index.index import IndexReader, languages
+from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.term_vectors import newest_with_hashes, passages_of, with_hashes
+from pknd.storage.store.records.lookup import Held
+
+_IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
+"""Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
+_MOST_EXAMINED = 200
+"""The newest documents of each kind of candidates."""
+_LEAST_SOUGHT_WORDS = 3
+"""Fewer words in a row are too common to seek beyond the best hits."""
+_LEAST_SCORE = 1e-6
+
+
+class TypedOrder:
+    def __init__(self, query: Query, statistics: Statistics) -> None:
+        self._query, self._statistics = query, statistics
+        self._sought = sought_as_typed(query)
+        self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
+        self._is_common = all(map(stop_languages, query.words))
+        self._has_dashes = " -" in f" {query.text}"
+        self._has_order = len(self._sought.hashes) > HASH_BYTES or self._has_dashes
+        self._is_phrase = query.phrases == (query.words,)
+        self._hashes_suffice = not self._has_dashes and all(
+            word.isalnum() and word not in TOLD_APART for word in query.words
+        )
+
+    def lead(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> float:
+        """Return what an item adds to its text score for having the query as typed."""
+        item, sought = body_of(held.record), self._sought
+        if not sought.hashes:
+            return 0.0
+        if sought.hashes in word_hashes(item.title) and sought.is_in(item.title):
+            if folded(plain_words(item.title)) == folded(sought.words):
+                return _WHOLE_TITLE * self._weight
+            if self._has_order or self._is_common:
+                return _IN_TITLE * self._weight
+        if self._is_phrase or not self._has_order:
+            return 0.0
+        if self._hashes_suffice:
+            passages = passages_of(db, held)
+            is_found = sought.hashes in (passages.words if passages else word_hashes(item.excerpt))
+        else:
+            is_found = bool(occurs(db, held, sought, text_of))
+        return _IN_TEXT * self._weight * is_found
+
+    def applied(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        hits: Sequence[LocalHit],
+        text_of: TextOf,
+        ranked: Callable[..., list[LocalHit]],
+    ) -> list[LocalHit]:
+        """Give the hits their leads, and add the items that only their lead brings up.
+
+        `ranked` ranks the `scored` documents for a query.
+        """
+        query = self._query
+        hits = [*hits, *self._by_phrases(db, index, hits, ranked)]
+        found = [_with_lead(hit, self.lead(db, hit.held, text_of)) for hit in hits]
+        known = {hit.held.rowid for hit in hits}
+        # An item that has the dashes too is not excluded by them.
+        pasted = replace(query, excluded=()) if query.excluded else query
+        for candidates in self._candidates(db, index):
+            if docs := set(candidates[-_MOST_EXAMINED:]) - known:
+                known |= docs
+                more = ranked(pasted, scored=self._scored(db, index, pasted, docs))
+                found += [_with_lead(hit, lead) for hit in more if (lead := self.lead(db, hit.held, text_of))]
+        return found
+
+    def _candidates(self, db: sqlite3.Connection, index: IndexReader) -> list[list[int]]:
+        query, hashes = self._query, self._sought.hashes
+        if not hashes:
+            return []
+        found = [index.named(title_key(query.text))]
+        if self._is_common:
+            keys = map(title_word_key, set(query.words))
+            found.append(sorted(set.intersection(*(set(index.named(key)) for key in keys))))
+        if self._is_phrase or not self._has_order:
+            return found
+        terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
+        if not terms:
+            found.append(newest_with_hashes(db, hashes, ["", *languages(db)], most=_MOST_EXAMINED))
+        elif self._has_dashes or len(query.words) >= _LEAST_SOUGHT_WORDS or len(terms) < len(query.words):
+            found.append(with_hashes(db, index.with_all(terms)[-_MOST_EXAMINED:], hashes))
+        return found
+
+    def _by_phrases(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        hits: Sequence[LocalHit],
+        ranked: Callable[..., list[LocalHit]],
+    ) -> list[LocalHit]:
+        """Find phrases without stems: those of stop words, and those whose accents decide their stems."""
+        query = self._query
+        if not (hashes := max(map(phrase_hashes, query.phrases), key=len, default=b"")):
+            return []
+        if all(stop_languages(term.word) for term in query.terms):
+            langs = ["", *languages(db)]
+        elif any(hit.confirmed for hit in hits):
+            return []
+        else:
+            langs = [lang for lang in languages(db) if primary(lang) in STEMMERS.keys() - {"en"}]
+        docs = set(newest_with_hashes(db, hashes, langs, most=_MOST_EXAMINED) if langs else ())
+        docs -= {hit.held.rowid for hit in hits}
+        return ranked(query, scored=self._scored(db, index, query, docs)) if docs else []
+
+    def _scored(
+        self, db: sqlite3.Connection, index: IndexReader, query: Query, docs: set[int]
+    ) -> list[tuple[int, float]]:
+        scores = Matches(db, query, self._statistics, index).scores_of(docs)
+        return [(doc, max(score, _LEAST_SCORE)) for doc, score in scores.items()]
+
+
+def _with_lead(hit: LocalHit, lead: float) -> LocalHit:
+    return hit.with_score(hit.rank.text + lead) if lead else hit
