@@ -39,6 +39,8 @@ def offer_privacy(app: App) -> None:
         return
     if items.items:
         say_readable(items)
+    # A daemon that names no friends cannot make notes private.
+    if items.items and items.friends is not None:
         click.echo(f"You can make these private first. {harmless(items.losses)}", err=True)
         if click.confirm("Make them private?", err=True):
             run_work(app, MAKE_PRIVATE, None, "making them private")

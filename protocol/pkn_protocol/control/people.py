@@ -140,7 +140,7 @@ class Readable:
     kinds: Mapping[str, int]
     since: int | None
     newest: tuple[str, ...]
-    friends: tuple[str, ...] = ()
+    friends: tuple[str, ...] | None = None
     """The names of the people who can read them today."""
 
     @property

@@ -16,6 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
@@ -110,6 +111,7 @@ class Plan:
     is_erased: bool = False  # the file may have words that an admin erased
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
     premises: tuple[Premise, ...] = ()
+    is_exported: bool = False  # pkn wrote the file from `source`, without hidden comments
 
     @property
     def moved_from(self) -> Path | None:
@@ -282,8 +284,12 @@ def next_version(
         step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
         note = Notice("its earlier version still names the place", step)
     elif captured.text is not None and (
-        plan.as_page or not is_own(state, people.me) or merges_edits(db, item)
+        plan.as_page or plan.is_exported or not is_own(state, people.me) or merges_edits(db, item)
     ):
+        if plan.is_exported and captured.data is not None:
+            text = with_earlier_comments(db, files, [get(db, came.id) or current], captured.text, people.me)
+            if text != captured.text:
+                captured = replace(captured, text=text, data=(data := text.encode()), size=len(data))
         replaces = replaced_by_file(db, files, state, source, people.me)
         return replace(draft, captured=captured, replaces=replaces), None
     elif own and not came_of_file(db, item, newest.id):

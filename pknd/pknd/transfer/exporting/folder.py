@@ -111,6 +111,7 @@ class ExportFolder:
         *,
         time: int,
         fields: NotedFields | None = None,
+        version: Cid | None = None,
     ) -> None:
         """Write a file, unless it has these bytes already or is not ours; `time` in ms.
 
@@ -119,7 +120,7 @@ class ExportFolder:
         """
         with self._writing:
             if not self._is_broken_off:
-                self._write(path, item, content, time, fields)
+                self._write(path, item, content, time, fields, version)
 
     def break_off(self) -> None:
         """Write no more, and note what was written: the next export has to know these files as its own."""
@@ -136,6 +137,7 @@ class ExportFolder:
         content: bytes | Iterable[bytes],
         time: int,
         fields: NotedFields | None,
+        version: Cid | None,
     ) -> None:
         target = self.root / path
         try:
@@ -147,6 +149,9 @@ class ExportFolder:
             noted = NotedFile("" if item is None else cid_text(item), digest, fields)
             if item is not None:
                 noted = self._copies.with_origin(noted)
+            if version is not None:
+                # The item may have got another since its text was read.
+                noted = replace(noted, version=cid_text(version))
             there = _digest_at(target)
             if path in self._before:
                 noted = replace(noted, original=self._before[path].original)

@@ -112,7 +112,7 @@ class TeamExport:
             self._parts[one.item].files[one.item],
             body_of(held.record).payload,
         )
-        write = partial(folder.write, one.path, one.item, time=one.time)
+        write = partial(folder.write, one.path, one.item, time=one.time, version=held.record.id)
         if has_fields(one):
             write(store.read_now(partial(self._text, one, held, file, absent.unshown.get(one.row, ""))))
         elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):

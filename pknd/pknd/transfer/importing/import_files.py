@@ -347,7 +347,11 @@ class Importer:
             if one.returns and one.source and one.source.digest == one.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
             elif one.returns:
-                plan = replace(plan, is_erased=plan.is_erased and not one.returns.is_checked)
+                premises, is_erased = (
+                    plan.premises + one.returns.checked,
+                    plan.is_erased and not one.returns.checked,
+                )
+                plan = replace(plan, premises=premises, is_erased=is_erased, is_exported=True)
             # A follower does not open again what the user has closed.
             elif request.pages and not (survey.keeps and plan.before is not None):
                 plan = as_page(db, plan)

@@ -10,10 +10,12 @@ from pathlib import Path
 
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.export_notes import NotedFile
 from pknd.library.links.targets import named_item
+from pknd.library.publishing.premises import Premise, goes_on
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.circle_items import continued_source
 from pknd.library.sources.erased_words import ENDED, ERASED
@@ -37,8 +39,8 @@ class Return:
 
     source: Source | None = None
     obstacle: str = ""
-    is_checked: bool = False
-    """The file is known to have no words that were erased since its export."""
+    checked: tuple[Premise, ...] = ()
+    """While these hold, the file has no words that were erased since its export."""
 
 
 @value_class
@@ -68,7 +70,7 @@ class ReturningFile:
             return None if is_own_item else Return(obstacle=ENDED if state and state.ended else _ABSENT)
         noted = noted if noted and noted.item == item else None
         alike = continued_source(db, state, file, captured)
-        if self._is_untouched(captured) or (not self.origin and alike.digest):
+        if is_untouched(self.path, self.origin, captured) or (not self.origin and alike.digest):
             return Return(Source(file, state.item, state.heads[0]))
         if noted and noted.digest == file.digest:
             return Return(noted)
@@ -83,18 +85,30 @@ class ReturningFile:
             # The user's earlier imports of this file are replaced. That must not cost an edit between them.
             since = [held.get(cid_text(cid)) for cid in set(past) - set(history.upto([base.id]))]
             if since and all(one and one.author == people.me and body_of(one).source for one in since):
-                base = held[cid_text(noted.record)]
+                last = held[cid_text(noted.record)]
+                texts = (stored_text(db, files, base), stored_text(db, files, last), captured)
+                base = last if _builds_on(*((one and one.text) or "" for one in texts)) else base
         text = stored_text(db, files, base)
         before = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
         is_overtaken = captured.text is None and base.id not in state.heads and not self.again
-        return Return(Source(before, state.item, base.id), _OVERTAKEN * is_overtaken, is_checked=True)
+        return Return(
+            Source(before, state.item, base.id), _OVERTAKEN * is_overtaken, (goes_on(state, base.id),)
+        )
 
-    def _is_untouched(self, captured: Captured) -> bool:
-        if self.origin is None:
-            return False
-        with self.path.open("rb") as file:
-            if file_digest(file, "sha256").hexdigest() == self.origin.digest:
-                return True
-        # Windows and git may have changed the ends of lines.
-        plain = self.path.read_bytes().replace(b"\r\n", b"\n") if captured.text and captured.data else None
-        return plain is not None and sha256(plain.removeprefix(BOM_UTF8)).hexdigest() == self.origin.digest
+
+def _builds_on(exported: str, imported: str, text: str) -> bool:
+    """Tell a further edit of an imported file from another copy of the export, as by a second reviewer."""
+    changed = set(exported.splitlines()) - set(imported.splitlines())
+    merged = merge_cleanly(exported, imported, text)
+    return changed.isdisjoint(text.splitlines()) if merged is None else merged.split() == text.split()
+
+
+def is_untouched(path: Path, origin: NotedFile | None, captured: Captured) -> bool:
+    if origin is None:
+        return False
+    with path.open("rb") as file:
+        if file_digest(file, "sha256").hexdigest() == origin.digest:
+            return True
+    # Windows and git may have changed the ends of lines.
+    plain = path.read_bytes().replace(b"\r\n", b"\n") if captured.text and captured.data else None
+    return plain is not None and sha256(plain.removeprefix(BOM_UTF8)).hexdigest() == origin.digest

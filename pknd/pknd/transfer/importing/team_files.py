@@ -14,11 +14,13 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.exports.team_index import EXPORTED_AUDIENCE, INDEX_NAME, TeamFile
 from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.fields.audience import PRIVATE, readers_of
+from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.notes.export_notes import with_fields
+from pknd.formats.capture.notes.export_notes import NotedFile, with_fields
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.syntax.hashtags import possible_hashtags
 from pknd.social.trust.view import PeopleView
-from pknd.transfer.importing.returning_files import ReturningFile
+from pknd.transfer.importing.returning_files import ReturningFile, is_untouched
 from pknd.transfer.importing.unfolded import Unfolded
 
 _FOR_NO_TEAM = OmissionKind(
@@ -39,6 +41,7 @@ class TeamFiles:
         self.listed: dict[Path, TeamFile] = {}
         self.returning: dict[Path, ReturningFile] = {}
         """The files that go back to the team that they came from."""
+        self._origins: dict[Path, NotedFile] = {}
         self._folders: dict[Path, Path] = {}
         self._private: set[Path] = set()
 
@@ -60,6 +63,7 @@ class TeamFiles:
                         Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
                     )
                 unfolded.omissions.add(_OPENED, index.name)
+            self._origins |= {out.folder / name: one for name, one in out.origins.items()}
             for name, file in index.files.items():
                 if team and team.id == index.team:
                     path = out.folder / name
@@ -80,7 +84,12 @@ class TeamFiles:
         captured, fields = capture_file(path, heeds_folders=False), self.listed[path].fields
         if captured.circle == EXPORTED_AUDIENCE:
             warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
-            added = readers_of((), set(captured.tags) - set(fields.tags))
+            tags = set(captured.tags)
+            if not is_untouched(path, self._origins.get(path), captured):
+                tags.update(possible_hashtags(captured.text or ""))
+                if self.listed[path].comments and _has_words_below(path.read_text("utf-8", "replace")):
+                    warnings += ("the text below its comments is left out; move it above them",)
+            added = readers_of((), tags - set(fields.tags))
             captured = replace(
                 captured,
                 audience=added.audience,
@@ -96,6 +105,12 @@ class TeamFiles:
                 captured, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
             )
         return replace(captured, is_copied=captured.path is not None)
+
+
+def _has_words_below(text: str) -> bool:
+    """Tell whether a file goes on behind its comments, which are quotations."""
+    _, mark, remarks = text.rpartition(REMARKS_MARK)
+    return bool(mark) and not remarks.rstrip().rpartition("\n")[2].startswith(">")
 
 
 def _is_export_itself(named: Path) -> bool:

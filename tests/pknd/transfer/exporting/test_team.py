@@ -157,7 +157,7 @@ def test_a_damaged_index_is_refused(path, more):
 
 
 async def text_of(person, ref):
-    return (await person.daemon.library.items.show(ref, fetch=True, timeout_s=10)).text
+    return (await person.daemon.library.items.show(ref, fetch=True, timeout_s=10, hidden=True)).text
 
 
 def change(file, old, new):
@@ -171,7 +171,7 @@ async def test_a_colleague_imports_the_export_again_and_undoes_nothing(teams, tm
 
     async def again():
         await settle()
-        path = shutil.make_archive(str(out), "zip", tmp_path, "out") if is_zipped else out
+        path = tmp_path / shutil.make_archive(str(out), "zip", tmp_path, "out") if is_zipped else out
         done = await imported(bruno, path, audience="old", pages=True)
         await settle()
         return done["imported"], sorted(one["path"].rpartition("/")[2] for one in done["skipped"])
@@ -217,3 +217,18 @@ async def test_a_lost_page_comes_back_when_asked_and_no_listed_file_is_clutter(t
         (await imported(teams, out, audience="old", again=again))["imported"] for again in (False, True, True)
     ]
     assert counts == [0, 1, 0] and await wiki(teams, "old") == before
+
+
+@pytest.mark.slow
+async def test_two_edited_copies_merge_with_a_notes_later_edit_and_hidden_comment(teams, tmp_path):
+    text = "# Rota\n\nMon.\n\nTue. %%hush%%\n\nWed.\n\nThu.\n"
+    await teams.daemon.library.remarks.comment(await published(teams, text, "old"), CommentRequest("Why?"))
+    await exported(teams, out := tmp_path / "out")
+    await teams.daemon.library.items.edit("Rota", EditRequest(text=text.replace("Thu", "Fri")))
+    written = (out / "Rota.md").read_text()
+    for old, new in ("Mon", "Sun"), ("Wed", "Sat"), ("Wed", "qqsecret <!-- #private -->"):
+        (out / "Rota.md").write_text(written.replace(old, new) + "\nPS\n")
+        item = (await items(teams))["Rota"][0].item
+        assert "below its comments" in str(await imported(teams, out, audience="old"))
+        await settle()
+    assert (await text_of(teams, item)).split()[2:] == ["Sun.", "Tue.", "%%hush%%", "Sat.", "Fri."]

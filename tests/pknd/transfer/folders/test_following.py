@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
-import sqlite3
 from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
@@ -253,8 +252,8 @@ async def test_a_picture_waits_for_a_note_that_changes_as_it_is_imported(
     async with following(tmp_path, {"leek.md": LEEK}) as garden:
         read = Survey.read
 
-        def read_and_save(survey: Survey, db: sqlite3.Connection, paths: list[Path]) -> None:
-            read(survey, db, paths)
+        def read_and_save(survey, db, files, paths):
+            read(survey, db, files, paths)
             monkeypatch.setattr(Survey, "read", read)
             write(garden.folder, {"new/diary.md": DIARY + "More.\n"})
 

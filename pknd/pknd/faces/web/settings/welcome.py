@@ -102,15 +102,16 @@ async def _begin(request: web.Request) -> web.StreamResponse:
             typed["link"] = decode_file(await asyncio.to_thread(file.read, MOST_FILE_BYTES))
     link = typed.get("link", "")
     way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
-    if is_personal(link) and (shown := await preview(request, "/connect", {"address": link})) is not None:
-        return shown
+    shown = await preview(request, "/connect", {"address": link}) if is_personal(link) else None
     try:
-        address, warnings = await _take_way(face, way, typed)
+        address, warnings = await _take_way(face, way if shown is None else "notes", typed)
     except DomainError as error:
         return _form(request, way, typed, trouble=error)
     if typed.get("login"):
         warnings += await try_install(face.home)
     onward = face.saved(request, address, warnings)
+    if shown is not None:
+        return shown
     return await mailbox_form(request, {"link": link}) if has_mailbox(link) else onward
 
 
