@@ -8,11 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import field, replace
-from itertools import repeat
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import analysed_as, counted_sketch
-from pkn_protocol.search.names import best_name, name_score, names_of, naming_terms
+from pkn_protocol.search.names import Name, best_name, name_score, names_of, naming_terms
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
@@ -188,14 +187,41 @@ def full_text_score(
     The length is rounded as in a sketch, so that the result compares with `text_score`. `names` is the part
     of `names_of` that the query has, if the index knows it.
     """
-    counts, names = vector.counts(query.keys), names_of(item) if names is None else names
-    for stem in query.stems.intersection(names):
-        counts.setdefault(stem, 1)
-    frequencies = [max(map(counts.get, term.stems, repeat(0)), default=0) for term in query.terms]
-    length = length_of_code(length_code(max(vector.length, 1)))
-    in_headings = [max(map(counts.get, keys, repeat(0)), default=0) for keys in query.heading_keys]
-    headed = HEADING_SHARE * bm25_of(in_headings, length, statistics) if any(in_headings) else 0.0
-    return bm25_of(frequencies, length, statistics) + headed + _named(names, query, statistics)
+    return full_text_scores([(vector, names_of(item) if names is None else names)], query, statistics)[0]
+
+
+def full_text_scores(
+    texts: Sequence[tuple[TermVector, Mapping[int, int]]], query: Query, statistics: Statistics
+) -> list[float]:
+    """Give each (vector, names) its `full_text_score`. A title counts as much as any heading among them."""
+    rows = [_frequencies(vector, names, query) for vector, names in texts]
+    terms = len(query.terms)
+    titled = [
+        {query.term_numbers[stem] for stem in query.stems.intersection(names) if names[stem] > Name.TAG}
+        for _, names in texts
+    ]
+    rivals = {
+        at: max((row[terms + at] for row, own in zip(rows, titled, strict=True) if at not in own), default=0)
+        for at in set[int]().union(*titled)
+    }
+    scores = []
+    for (vector, names), row, own in zip(texts, rows, titled, strict=True):
+        length, in_headings = length_of_code(length_code(max(vector.length, 1))), row[terms:]
+        for at in own:
+            in_headings[at] = max(in_headings[at], rivals[at])
+        headed = HEADING_SHARE * bm25_of(in_headings, length, statistics) if any(in_headings) else 0.0
+        scores.append(bm25_of(row[:terms], length, statistics) + headed + _named(names, query, statistics))
+    return scores
+
+
+def _frequencies(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
+    """Count each term in a text, and then each in its headings."""
+    row, found = [0] * (2 * len(query.terms)), vector.counts(query.keys)
+    for key in query.stems.intersection(names).union(found):
+        count = found[key] or 1
+        for at in query.columns[key]:
+            row[at] = max(row[at], count)
+    return row
 
 
 def has_words(query: Query, terms: Terms, lang: str) -> bool:

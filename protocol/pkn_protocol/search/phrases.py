@@ -32,6 +32,9 @@ def has_any_phrase(text: str, phrases: Phrases) -> bool:
 
 def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
     if len(text) <= _SHORT_CHARS:
+        # Most passages that are checked have the phrase between plain spaces.
+        if len(phrases) == 1 and f" {' '.join(phrases[0])} " in text.lower():
+            return True
         return _read(text, phrases, all if all_of_them else any)
     # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
     letters, enough = _in_ascii(text), all if all_of_them else any

@@ -111,6 +111,15 @@ class Query:
         return self.stems.union(*self.heading_keys)
 
     @cached_property
+    def columns(self) -> Mapping[int, Sequence[int]]:
+        """The positions of each key among the terms, which are followed by the `heading_keys`."""
+        found: dict[int, list[int]] = {}
+        for at, keys in enumerate((*(term.stems for term in self.terms), *self.heading_keys)):
+            for key in keys:
+                found.setdefault(key, []).append(at)
+        return found
+
+    @cached_property
     def term_numbers(self) -> Mapping[int, int]:
         """The position of the first term with each stem."""
         return {stem: number for number, term in reversed([*enumerate(self.terms)]) for stem in term.stems}

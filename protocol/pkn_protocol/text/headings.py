@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from pkn_protocol.text.conflicts import BEGIN, END, MIDDLE
 
-HEADING_SHARE = 0.55
+HEADING_SHARE = 0.4
 """Weight of a word in a heading, which is added to its weight in the text."""
 _KEY_BITS = 0x696969
 """An arbitrary mask that separates the stems of headings from the same stems in texts."""
@@ -81,9 +81,9 @@ def heading_keys(stems: Iterable[int]) -> frozenset[int]:
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
     """Map the keys of some headings' stems to the frequency that their shortest heading gives them.
 
-    The `title` counts as a heading with one stem less, and no heading adds to its stems. Otherwise the
-    headings of "Security policy" would lift it above the page "Security".
+    Stems of a short `title` count as much as any heading, and those of a long one once if a heading has them.
+    Otherwise the headings of "Security policy" would lift it above the page "Security".
     """
     sizes = {stem: len(stems) for stems in sorted(headings, key=len, reverse=True) for stem in stems}
-    sizes |= dict.fromkeys(title, max(len(title) - 1, 1))
+    sizes |= dict.fromkeys(title, 1) if len(title) <= 2 else dict.fromkeys(sizes.keys() & title, 0)
     return {stem ^ _KEY_BITS: _FREQUENCIES.get(size, 1) for stem, size in sizes.items()}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import WORD_CHARS, query_stems, stem_hash
 from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.languages import STEMMERS, analysed_as, primary
@@ -59,12 +60,13 @@ def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
     return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed)
 
 
-def spelt_stems(word: str, lang: str) -> set[str]:
+@word_cache(maxsize=1024)
+def spelt_stems(word: str, lang: str) -> frozenset[str]:
     """Return a normal word and its stem in a language as letters, which cannot collide as hashes do."""
     forms = {word[:WORD_CHARS], without_points(word[:WORD_CHARS])}
     if algorithm := STEMMERS.get(primary(lang)) or LOCAL_STEMMERS.get(primary(lang)):
         forms |= set(map(stemmer(algorithm), forms))
-    return set(map(without_accents, forms)) - {""}
+    return frozenset(map(without_accents, forms)) - {""}
 
 
 class LocalStemmer:

@@ -104,7 +104,8 @@ def index_passages(
             sizes[token + tokens - 1] += len(more)
         if heading:
             twins[heading.lower()] += 1
-            headings.append(set(own if plain is passage else whole_stems(plain, lang)))
+            if heading != title:
+                headings.append(set(own if plain is passage else whole_stems(plain, lang)))
         rows.append((start, token, len(whole), word, twins[heading.lower()] if heading else 0))
         whole += own
         token, stem, word = token + tokens, stem + size, word + len(hashes[-1]) // HASH_BYTES

@@ -35,7 +35,7 @@ PAGES = {
     "Contracts": FILL * 3 + "The notice period is long.",
     "Board": "For a period, each notice hangs here. No notice stays beyond its period.",
     "Tastes": f"Some prefer tea.\n\n{FILL * 6}State your preference.",
-    "Staff parking": FILL * 3 + "Parking is behind the hall. Parking costs ten euros.",
+    "Staff parking on site": FILL * 3 + "Parking is behind the hall. Parking costs ten euros.",
     "Party": "## Food\n\nIt costs nothing, and a drink costs one euro.\n\n## Parking\n\nThere is no parking.",
 }
 FOREIGN = {
@@ -59,7 +59,7 @@ FIRST = {
     "Branches": ["git -resort"],
     "Cluster": ["kubectl logs -n staging", "ls -a"],
     "Contracts": ["notice period", "“notice period”", "„notice period“", "« notice period »"],
-    "Staff parking": ["parking", "what does parking cost"],
+    "Staff parking on site": ["parking", "what does parking cost"],
     "Urlaubsantrag": ["Antrag auf Urlaub"],
     "Dienstreisen": ["Abrechnung", "Kosten", "Abrechnungen"],
     "Verlof": ["aanvraag"],

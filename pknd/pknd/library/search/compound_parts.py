@@ -6,7 +6,6 @@ import re
 import sqlite3
 from collections.abc import Callable, Collection, Iterator, Sequence
 
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.text.inflection import spelt_stems, word_stems
@@ -14,8 +13,11 @@ from pkn_protocol.text.languages import primary
 from pkn_protocol.text.vocabulary import listed_form
 from pknd.base.memo import Memo, Slot
 from pknd.library.search.local import LocalHit, statistics_of
+from pknd.library.search.reasons import Reasons
+from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.changes import changes
 from pknd.storage.store.index.index import IndexReader, in_other_languages
+from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
 _LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
@@ -61,7 +63,8 @@ class CompoundParts:
 
 def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
     stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _LEAST_STEM}
-    for part in {listed_form(word), *stems} if len(word) >= _LEAST_PART else ():
+    parts = {*stems, listed_form(word)} if len(word) >= _LEAST_PART else set()
+    for part in parts:
         end = 0
         for _ in range(_MOST_PLACES):
             if (at := listed.find(part, end)) < 0:
@@ -83,19 +86,20 @@ def by_parts(
     query: Query,
     wider: Query,
     ranked: Callable[..., list[LocalHit]],
+    *,
+    text_of: TextOf,
+    limit: int,
 ) -> dict[int, LocalHit]:
     """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
     whole = set(index.with_all(term.stems for term in query.telling))
     compounded = set(index.documents(wider.stems - query.stems)[0].tolist()) - whole
-    found = [
-        hit
-        for hit in ranked(wider, statistics=statistics_of(db, wider, index))
-        if hit.held.rowid in compounded and primary(body_of(hit.held.record).lang or "") in _LANGUAGES
-    ]
-    scores = {hit.held.rowid: hit.text_score for hit in hits}
-    best = max((hit.text_score for hit in found), default=1.0)
+    if not (compounded := compounded.difference(in_other_languages(db, [*compounded], _LANGUAGES))):
+        return {}
+    wide = Matches(db, wider, statistics_of(db, wider, index), index).scores_of(compounded)
+    scores, best = {hit.held.rowid: hit.text_score for hit in hits}, max(wide.values(), default=1.0)
     share = _SHARE * min([1.0, *(scores[doc] / best for doc in whole & scores.keys())])
-    return {
-        hit.held.rowid: hit.with_score(max(share * hit.text_score, scores.get(hit.held.rowid, 0.0)))
-        for hit in found
-    }
+    least = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0
+    lifted = [(doc, share * score) for doc, score in wide.items() if share * score > scores.get(doc, least)]
+    reasons = Reasons(wider)
+    found = ranked(scored=lifted) if lifted else []
+    return {hit.held.rowid: hit for hit in found if reasons.admit(db, hit.held, text_of)}

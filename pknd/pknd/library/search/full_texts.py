@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import full_text_score, text_vector
+from pkn_protocol.search.documents import full_text_scores, text_vector
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
@@ -59,10 +59,9 @@ def scored_by_texts(
             vectors[place] = vector
     found = list(hits)
     names = (index or IndexReader(db)).names(query.stems, [hits[place].held.rowid for place in vectors])
-    for place, vector in vectors.items():
-        hit = hits[place]
-        score = full_text_score(body_of(hit.held.record), vector, query, statistics, names[hit.held.rowid])
-        found[place] = hit.with_score(score)
+    texts = [(vector, names[hits[place].held.rowid]) for place, vector in vectors.items()]
+    for place, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
+        found[place] = hits[place].with_score(score)
     return found
 
 

@@ -21,7 +21,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.windows import best_window
 from pkn_protocol.text.passage_index import PassageIndex, Starts, without_heading
 from pkn_protocol.text.term_vector import TermVector
-from pkn_protocol.text.word_hashes import phrase_hashes
+from pkn_protocol.text.word_hashes import word_hashes
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.search.exact_places import (
     Sought,
@@ -34,7 +34,7 @@ from pknd.library.search.exact_places import (
 from pknd.library.search.plain_passages import Part, plain_passages
 from pknd.library.search.sections import with_section
 from pknd.library.search.texts import TextOf, whole_text
-from pknd.storage.store.index.term_vectors import passages_of, vector_of
+from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import Held
 
 _AT_ONCE = 20
@@ -107,11 +107,10 @@ def _of_batch(
 
 
 def _indexed(db: sqlite3.Connection, held: Held, text: str) -> _Indexed | None:
-    item, vector = body_of(held.record), vector_of(db, held)
-    passages = passages_of(db, held)
-    if passages is None or vector is None or not is_indexed_as(text, starts := passages.unpack()):
+    stored = vector_and_passages(db, held)
+    if stored is None or not is_indexed_as(text, starts := stored[1].unpack()):
         return None
-    return _Indexed(item, text, vector, passages, starts)
+    return _Indexed(body_of(held.record), text, *stored, starts)
 
 
 def _window(
@@ -122,16 +121,24 @@ def _window(
     first, last = best = best_window(places, stems, starts, query, weights)
     shown = entry.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
 
+    if all(term.word in shown for term in query.telling):
+        return best
+    ordered = places.tolist()
+
     def terms_in(first: int, last: int) -> set[int]:
-        begin, end = places.searchsorted((starts.stems.item(first), starts.stems.item(last + 1))).tolist()
-        return {query.term_numbers[stem] for stem in stems[begin:end]}
+        begin, end = (
+            bisect_left(ordered, starts.stems.item(first)),
+            bisect_left(ordered, starts.stems.item(last + 1)),
+        )
+        return set(map(query.term_numbers.__getitem__, stems[begin:end]))
 
     terms = terms_in(*best)
-    for word in (query.terms[number].word for number in sorted(terms, key=lambda at: -weights[at])):
-        if word not in shown and (hashes := phrase_hashes([word])):
-            others = islice(entry.passages.find(hashes, starts), _MOST_TYPED)
-            return next((other for other in others if terms <= terms_in(*other)), best)
-    return best
+    # Several words together say more than the form of one.
+    word = query.terms[max(terms, key=weights.__getitem__)].word if len(terms) <= 2 else ""
+    if word in shown or not (hashes := word_hashes(word)):
+        return best
+    others = islice(entry.passages.find(hashes, starts), _MOST_TYPED)
+    return next((other for other in others if terms <= terms_in(*other)), best)
 
 
 def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[Sought]) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from functools import cached_property
+from functools import cached_property, partial
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import analysed_as, counted_sketch
@@ -14,9 +14,10 @@ from pkn_protocol.text.forms import umlauts
 from pkn_protocol.text.inflection import spelt_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
-from pknd.library.search.exact_places import Sought, is_in_passages, paragraphs_of
+from pknd.library.search.exact_places import Sought, is_in_passages, is_indexed_as, paragraphs_of
 from pknd.library.search.texts import PartialText, TextOf, whole_text
-from pknd.storage.store.index.vocabulary import word_list
+from pknd.storage.store.index.term_vectors import vector_and_passages
+from pknd.storage.store.index.vocabulary import has_letters
 from pknd.storage.store.records.lookup import Held
 
 _LEAST_ROOT_CHARS = 3
@@ -41,28 +42,35 @@ class Reasons:
         if "" in self._words:
             return True
         item = body_of(held.record)
-        roots = self._roots_in(lang := analysed_as(item))
-        if any(map(item.title.lower().__contains__, roots)):
-            return True
-        if any(map(word_list(db, held.rowid).__contains__, roots)):
+        roots = self._roots_in(analysed_as(item))
+        title = item.title.lower()
+        if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
             return True
         text = text_of(db, held)
         if text is None and (
             has_page(held.record) or (item.payload and item.payload.size and counted_sketch(item))
         ):
             return True
-        if text and any(map(text.__contains__, roots)):
+        if text and any(root in text for root in roots):
             return True
-        if self._refuted >= _MOST_REFUTED:
-            return False
-        text = whole_text(db, text or "")
-        names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
-        sought = Sought((), b"", lambda part: self.are_in(part, lang))
-        is_found = isinstance(text, PartialText) or is_in_passages(
-            sought, item, [*paragraphs_of(text), names]
-        )
+        is_found = self._refuted < _MOST_REFUTED and self._is_in_item(db, held, whole_text(db, text or ""))
         self._refuted += not is_found
         return is_found
+
+    def _is_in_item(self, db: sqlite3.Connection, held: Held, text: str) -> bool:
+        item = body_of(held.record)
+        lang, passages = analysed_as(item), paragraphs_of(text)
+        if stored := vector_and_passages(db, held):
+            vector, index = stored
+            if is_indexed_as(text, starts := index.unpack()):
+                places = vector.find(self._query.stems, starts.stems.item(0), starts.stems.item(-1))[0]
+                ends = set(starts.stems.searchsorted(places, "right").tolist())
+                passages = [text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends]
+        elif isinstance(text, PartialText):
+            return True
+        names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
+        sought = Sought((), b"", partial(self.are_in, lang=lang))
+        return any(is_in_passages(sought, item, [passage]) for passage in (names, *passages))
 
     def are_in(self, text: str, lang: str) -> bool:
         """Tell whether a text has a word of the query, or another form of one."""
@@ -88,7 +96,12 @@ class Reasons:
         """Return letters that nearly all forms of the words have: `boundar` of boundary and boundaries."""
         if lang not in self._roots:
             words = self._words.union(self._query.other_words[:_MOST_OTHER_ROOTS])
-            stems = (stem.removesuffix("i") for word in words for stem in spelt_stems(word, lang))
+            stems = (
+                stem.removesuffix("i")
+                for word in words
+                for one in {lang, "en"}
+                for stem in spelt_stems(word, one)
+            )
             pairs = (
                 word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)
             )

@@ -263,7 +263,7 @@ class Queries:
             )
         hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
         if wider := found.understood.wider:
-            more = by_parts(db, index, hits, query, wider, ranked_for)
+            more = by_parts(db, index, hits, query, wider, ranked, text_of=text_of, limit=limit)
             hits, found.by_parts = [*({hit.held.rowid: hit for hit in hits} | more).values()], set(more)
         hits = TypedOrder(query, statistics).applied(db, index, hits, text_of, ranked_for)
         hits, found.comments = with_commented(

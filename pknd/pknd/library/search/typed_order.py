@@ -6,7 +6,7 @@ Stems cannot find all of these, since they lack stop words and order (SPEC, Sear
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
@@ -23,15 +23,15 @@ from pknd.library.search.local import LocalHit
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.index.term_vectors import newest_with_hashes, passages_of, with_hashes
+from pknd.storage.store.index.term_vectors import newest_with_hashes, passages_of, with_hashes, without_hashes
 from pknd.storage.store.records.lookup import Held
 
 _IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
 """Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
 _MOST_EXAMINED = 200
 """The newest documents of each kind of candidates."""
-_LEAST_SOUGHT_WORDS = 3
-"""Fewer words in a row are too common to seek beyond the best hits."""
+_ENOUGH = 3
+"""With so many of the best hits in the typed order, no others are sought."""
 _LEAST_SCORE = 1e-6
 
 
@@ -81,32 +81,45 @@ class TypedOrder:
         """
         query = self._query
         hits = [*hits, *self._by_phrases(db, index, hits, ranked)]
-        found = [_with_lead(hit, self.lead(db, hit.held, text_of)) for hit in hits]
+        if not self._sought.hashes:
+            return hits
         known = {hit.held.rowid for hit in hits}
+        kinds = [*self._by_title(index), self._in_order(db, index, known)]
+        likely = set[int]().union(*kinds)
+        found = [
+            _with_lead(hit, self.lead(db, hit.held, text_of)) if hit.held.rowid in likely else hit
+            for hit in hits
+        ]
         # An item that has the dashes too is not excluded by them.
         pasted = replace(query, excluded=()) if query.excluded else query
-        for candidates in self._candidates(db, index):
-            if docs := set(candidates[-_MOST_EXAMINED:]) - known:
+        for candidates in kinds:
+            if docs := set(sorted(candidates - known)[-_MOST_EXAMINED:]):
                 known |= docs
                 more = ranked(pasted, scored=self._scored(db, index, pasted, docs))
                 found += [_with_lead(hit, lead) for hit in more if (lead := self.lead(db, hit.held, text_of))]
         return found
 
-    def _candidates(self, db: sqlite3.Connection, index: IndexReader) -> list[list[int]]:
-        query, hashes = self._query, self._sought.hashes
-        if not hashes:
-            return []
-        found = [index.named(title_key(query.text))]
+    def _by_title(self, index: IndexReader) -> Iterator[set[int]]:
+        yield set(index.named(title_key(self._query.text)))
         if self._is_common:
-            keys = map(title_word_key, set(query.words))
-            found.append(sorted(set.intersection(*(set(index.named(key)) for key in keys))))
+            yield set.intersection(
+                *(set(index.named(title_word_key(word))) for word in set(self._query.words))
+            )
+
+    def _in_order(self, db: sqlite3.Connection, index: IndexReader, known: set[int]) -> set[int]:
+        """Pick the documents that may have the words in a row, among the `known` ones and beyond."""
+        query, hashes = self._query, self._sought.hashes
         if self._is_phrase or not self._has_order:
-            return found
+            return known if self._has_order else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
         if not terms:
-            found.append(newest_with_hashes(db, hashes, ["", *languages(db)], most=_MOST_EXAMINED))
-        elif self._has_dashes or len(query.words) >= _LEAST_SOUGHT_WORDS or len(terms) < len(query.words):
-            found.append(with_hashes(db, index.with_all(terms)[-_MOST_EXAMINED:], hashes))
+            return known.union(newest_with_hashes(db, hashes, ["", *languages(db)], most=_MOST_EXAMINED))
+        docs = index.with_all(terms)
+        if found := known.intersection(docs):
+            found -= without_hashes(db, [*found], [hashes])
+        if self._has_dashes or len(found) < _ENOUGH:
+            others = [doc for doc in docs[-_MOST_EXAMINED:] if doc not in known]
+            found.update(with_hashes(db, others, hashes) if others else ())
         return found
 
     def _by_phrases(

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pkn_protocol.control.query import Suggestion
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.names import title_key
 from pkn_protocol.search.query import Query, parse_query, stop_languages
 from pkn_protocol.search.spelling import stems_of_slips, written_with
 from pkn_protocol.text.languages import guess_language, primary
@@ -22,7 +23,7 @@ from pknd.library.search.local import admitted
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.postings import Words
+from pknd.storage.store.index.postings import Words, name_of
 from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
@@ -176,7 +177,7 @@ def understand(
 
     query = parse_query(words, langs, complete)
     query = joined(db, index, replace(query, other_words=tuple(completions)), langs)
-    index.look_up(query.keys)
+    index.look_up((*query.keys, name_of(title_key(words))))
     unknown = unknown_words(query, index)
     in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]

@@ -101,6 +101,8 @@ _HOLE = "\0"
 _HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
 _TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
 
+_MORE_THAN_PROSE = re.compile(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
+"""Most passages are lines of one paragraph, which need no scan for blocks."""
 _CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 
@@ -203,6 +205,9 @@ def _plain(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True) -> str
 
 def _code_in(fragment: str) -> Iterator[Stretch]:
     """Find the code of a fragment. Its indentation may be a list's, and a lone fence may be a closing one."""
+    if not _MORE_THAN_PROSE.search(f"\n{fragment.strip()}"):
+        yield from inline_code_of(fragment, 0, len(fragment))
+        return
     for stretch in stretches_of(fragment, has_indented=False):
         if stretch.kind in (Kind.FENCED, Kind.INLINE_CODE):
             yield stretch

@@ -294,8 +294,10 @@ class IndexReader:
     def documents(self, stems: Iterable[int]) -> tuple[Words, Words]:
         """Return all documents with any of the stems, and the public ones among them."""
         parts = [entries for stem in stems for entries in self.list_of(stem).entries()]
-        gone = np.array(list(self.forgotten), np.uint32)
         every, public = (_documents(parts, public_only=only) for only in (False, True))
+        if not self.forgotten:
+            return every, public
+        gone = np.array(list(self.forgotten), np.uint32)
         return every[~are_among(every, gone)], public[~are_among(public, gone)]
 
     def names(self, stems: Collection[int], docs: Collection[int]) -> dict[int, dict[int, int]]:
@@ -320,8 +322,12 @@ class IndexReader:
         rarest, *others = sorted(terms, key=lambda stems: sum(len(self.list_of(stem)) for stem in stems))
         docs = self.documents(rarest)[0]
         for stems in others:
-            if len(docs):
-                docs = docs[np.any([one.among(docs)[0] for one in map(self.list_of, stems) if one], axis=0)]
+            if not len(docs):
+                break
+            # Only probe the longest list, instead of reading it.
+            *rest, longest = sorted(filter(self.list_of, stems), key=lambda stem: len(self.list_of(stem)))
+            held = self.list_of(longest).among(docs)[0]
+            docs = docs[held | are_among(docs, self.documents(rest)[0]) if rest else held]
         return list(docs.tolist())
 
     def held(self, stems: Iterable[int]) -> frozenset[int]:

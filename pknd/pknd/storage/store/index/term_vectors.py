@@ -56,6 +56,16 @@ def passages_of(db: sqlite3.Connection, held: Held, *, with_words: bool = True) 
     return None if row is None else PassageIndex(*row)
 
 
+def vector_and_passages(db: sqlite3.Connection, held: Held) -> tuple[TermVector, PassageIndex] | None:
+    """Read `vector_of` and `passages_of` together."""
+    row = db.execute(
+        "SELECT length, tokens, stems, sizes, starts, words FROM passage_index JOIN term_vector USING (doc)"
+        " JOIN record ON record.rowid = doc WHERE doc = ? AND +id = ?",
+        (held.rowid, held.record.id),
+    ).fetchone()
+    return None if row is None else (TermVector(*row[:4]), PassageIndex(*row[4:]))
+
+
 def without_hashes(db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]) -> set[int]:
     """Pick the documents that surely lack one of some phrases, which are given by their word hashes."""
     rows = db.execute(_WORDS, (json.dumps(docs),))

@@ -60,10 +60,10 @@ def count_some(db: sqlite3.Connection) -> None:
     db.execute("DELETE FROM uncounted_words WHERE doc <= ?", (last,))
 
 
-def word_list(db: sqlite3.Connection, doc: int) -> str:
-    """Return a document's words, one a line."""
-    row = db.execute("SELECT words FROM document_words WHERE doc = ?", (doc,)).fetchone()
-    return "" if row is None else str(row[0])
+def has_letters(db: sqlite3.Connection, doc: int, parts: Iterable[str]) -> bool:
+    """Tell whether any of some strings is within a word of a document's list."""
+    row = db.execute("SELECT CAST(words AS BLOB) FROM document_words WHERE doc = ?", (doc,)).fetchone()
+    return row is not None and any(map(row[0].__contains__, map(str.encode, parts)))
 
 
 def long_words(db: sqlite3.Connection, least_chars: int) -> str:
