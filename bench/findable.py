@@ -23,7 +23,7 @@ from pkn_protocol.control.query import QUERY, QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.html.rendering import markdown_html
 from pknd.formats.html.texts import cleaned
-from tests.support.harness import Node, running
+from tests.support.harness import AnyNode, Node, running
 
 _BLOCKS = ("p", "li", "ul", "ol", "td", "th", "dt", "dd", "pre", "div", "h1", "h2", "h3", "h4", "h5", "h6")
 _WORD = re.compile(r"[\u3400-\u9fff]|[^\W_\u3400-\u9fff]+[+#]*")
@@ -46,7 +46,7 @@ def run() -> Iterator[Figure]:
                     )
 
 
-def failures(node: Node, *, phrases: int) -> dict[str, tuple[int, list[str]]]:
+def failures(node: AnyNode, *, phrases: int) -> dict[str, tuple[int, list[str]]]:
     """Ask about the imported pages. Give the number of queries of each kind, and those that went wrong."""
     chance, client = random.Random(1), node.control
     sources = node.asked_of_disk("SELECT item, path FROM source")

@@ -117,6 +117,11 @@ class PknCommand(click.Command):
                 parameter.type = COMPLETED.get(parameter.name or "", parameter.type)
         self.params.append(_json_option())
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        # click drops the `--`, which tells a word from an unknown option.
+        ctx.meta["behind_dashes"] = args[args.index("--") + 1 :] if "--" in args else []
+        return super().parse_args(ctx, args)
+
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING:
             _check_readers(ctx)

@@ -10,22 +10,24 @@ from pkn_cli.context import App
 
 
 def check_words(app: App, words: Sequence[str]) -> None:
-    """Refuse a mistyped long option, and note how a word like a short option was read.
-
-    Other words with two hyphens belong to a pasted command.
+    """Refuse a word that looks like a long option, and note how one like a short option was read.
 
     Raises:
-        click.UsageError: a word is like an option of this command.
+        click.UsageError: a word begins with two hyphens, and is neither in a quoted text nor behind `--`.
     """
-    for word in words:
-        if word.startswith("--") and " " not in word:
-            _refuse_option(word)
+    context = click.get_current_context()
+    meant = set(context.meta["behind_dashes"]).difference(_options(context))
+    unknown = next(
+        (one for one in words if one.startswith("--") and " " not in one and one not in meant), None
+    )
+    if unknown is not None:
+        raise _no_such_option(unknown)
     if (taken := _exclusion_like_an_option(words)) is not None:
         word, option = taken
         app.note(f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}?")
 
 
-def _refuse_option(typed: str) -> None:
+def _no_such_option(typed: str) -> click.NoSuchOption:
     import difflib
 
     context = click.get_current_context()
@@ -34,8 +36,10 @@ def _refuse_option(typed: str) -> None:
     if name in known:
         # After `--` everything is a word.
         raise click.UsageError(f"the option {name} must come before --", context)
-    if similar := difflib.get_close_matches(name, known, cutoff=0.8):
-        raise click.NoSuchOption(name, possibilities=similar, ctx=context)
+    message = f"No such option '{name}'. To search for a command, put it in quotes or behind --."
+    return click.NoSuchOption(
+        name, message, possibilities=difflib.get_close_matches(name, known), ctx=context
+    )
 
 
 def _options(context: click.Context) -> list[str]:

@@ -39,6 +39,7 @@ from pkn_protocol.control.query import (
     examples=[
         "pkn query layer -turbulent",
         "pkn query '\"boundary layer\" drag' --tag physics --since 30d",
+        "pkn query 'git push --force'",
         "pkn query drag --local --explain",
     ],
     # Words may begin with a hyphen, so this command has no short options.

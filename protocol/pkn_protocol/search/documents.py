@@ -104,6 +104,9 @@ def indexed_text(
     """Make `text_stems` from `item_stems`."""
     if item.payload is None:
         return stems_for_index(stems, listed_words(content))
+    if seen is None and item.payload.type.startswith("text/markdown"):
+        # Its headings count all the same.
+        seen = str
     return index_text(content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, seen=seen)
 
 

@@ -29,8 +29,8 @@ _LEAST_STOP_WORDS = 2
 """A single stop word may be intended, or belong to another language."""
 _PARTICLES = frozenset("がでとにのはへもやを")
 _QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
-_EXCLUDING = re.compile(r"-[^\s\d>-]")
-"""Two dashes begin an option, and a dash before a digit a number."""
+_EXCLUDING = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
+"""Two dashes begin an option, and a dash before a number is its sign."""
 _HIRAGANA = ("\u3041", "\u309f")
 
 

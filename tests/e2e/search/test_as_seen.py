@@ -14,6 +14,7 @@ from pkn_protocol.text.word_hashes import word_hashes
 from tests.support.documents import odf, pptx
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
 
 FILL = "The office keeps this page, and it is looked over once in a while by the people who work here.\n\n"
@@ -55,7 +56,7 @@ FIRST = {
     "About us": ["about"],
     "Building D": ["building d", "where is building D"],
     "Keys": ["Will", "will", "who is Will", '"to be or not to be"', "not to be"],
-    "Repairs": ["git push --force", "--force", "samples at -80"],
+    "Repairs": ["git push --force", "samples at -80"],
     "Branches": ["git -resort"],
     "Cluster": ["kubectl logs -n staging", "ls -a"],
     "Contracts": ["notice period", "“notice period”", "„notice period“", "« notice period »"],
@@ -95,7 +96,9 @@ def test_titles_names_pasted_text_and_parts_find_their_pages(tmp_path: Path) -> 
         ):
             hit = anna.query(words)[0]
             assert marked in [hit["passage"][mark["start"] : mark["end"]] for mark in hit["marks"]]
-        assert anna.pkn("query", "git", "push", "--force")["hits"][0]["title"] == "Repairs"
+        assert "Repairs" in anna.run("query", "--", "--force").stdout
+        assert "put it in quotes" in anna.run("query", "git", "push", "--force").stderr
+        assert anna.titles('"last"-resort') == []
         assert 'leaves out texts with "resort"' in anna.run("query", "git", "-resort").stderr
 
 
@@ -161,6 +164,22 @@ def test_a_result_names_its_slide(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_a_result_names_the_page_of_a_long_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pknd.library.search.texts.TEXT_BYTES", 100)
+    anna = InsideNode("Anna", tmp_path)
+    (tmp_path / "manual.pdf").write_bytes(pdf(*["Keep the machine clean."] * 20, "", "Tighten the flywheel."))
+    with running(anna):
+        anna.pkn("publish", str(tmp_path / "manual.pdf"))
+        for words in ("flywheel", '"tighten the flywheel"'):
+            [hit] = anna.query(words)
+            assert (hit["section"], hit["passage"], hit["confirmed"]) == (
+                "Page 22",
+                "Tighten the flywheel.",
+                True,
+            )
+
+
+@pytest.mark.slow
 @pytest.mark.needs("release")
 def test_an_old_home_answers_while_it_is_indexed_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -170,6 +189,7 @@ def test_an_old_home_answers_while_it_is_indexed_again(
     with running(old):
         old.publish(f"# To do\n\n{PAGES['Orders']}")
         old.pkn("publish", str(deck))
+        old.pkn("comment", old.query("purchasing")[0]["item"], "Ask Will about it.")
     with monkeypatch.context() as patch:
         patch.setattr("pknd.library.search.reading.unread", lambda *_: [])
         with running(anna):
@@ -177,7 +197,7 @@ def test_an_old_home_answers_while_it_is_indexed_again(
             assert anna.query("flywheel")[0]["passage"]
     with running(anna):
         settle()
-        assert anna.titles("to do") == old.titles("quarries") == ["To do"]
+        assert anna.titles("to do") == old.titles("quarries") == anna.titles("Will") == ["To do"]
         assert anna.query("flywheel")[0]["section"] == "Slide 2"
         traces = (
             b"quarries",

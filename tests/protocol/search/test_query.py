@@ -47,7 +47,7 @@ def words(terms: tuple[object, ...]) -> list[str]:
         ('boundary" layer', ["boundary", "layer"], [], [], []),
         ('"" drag', ["drag"], [], [], []),
         ("drag - lift", ["drag", "lift"], [], [], []),
-        ("drag --lift -80", ["drag", "lift", "80"], [], [], []),
+        ("drag --lift -80 -3d", ["drag", "lift", "80"], [], ["3d"], []),
         ('drag -"80" -“lift”', ["drag"], [], ["80", "lift"], []),
         ("well-known drag", ["well", "known", "drag"], [], [], []),
         ("DRAG Drag drag", ["drag", "drag", "drag"], [], [], []),

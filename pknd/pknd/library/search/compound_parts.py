@@ -15,8 +15,9 @@ from pknd.base.memo import Memo, Slot
 from pknd.library.search.local import LocalHit, statistics_of
 from pknd.library.search.reasons import Reasons
 from pknd.library.search.texts import TextOf
+from pknd.library.search.unread_documents import has_unread
 from pknd.storage.store.index.changes import changes
-from pknd.storage.store.index.index import IndexReader, in_other_languages
+from pknd.storage.store.index.index import IndexReader, collection, in_other_languages
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
@@ -26,6 +27,7 @@ _LEAST_PART, _LEAST_STEM = 3, 5
 _ENDING = re.compile("[aeo]?[nrst]?")
 _MOST_COMPOUNDS = 40
 """Of one word, the shortest first."""
+_STALE_CHANGES = 32
 _MOST_PLACES = 2000
 _SHARE = 0.5
 """Of the score that a text would have with the whole word."""
@@ -44,12 +46,18 @@ class CompoundParts:
         spoken = _LANGUAGES.intersection(map(primary, langs))
         if not (spoken and query.telling and query.unquoted):
             return None
-        if len(index.with_all(term.stems for term in query.telling)) >= limit:
-            return None
         free = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
-        if len(free) > MOST_WORDS:
-            free = [term for term in free if not index.held(term.stems)][:MOST_WORDS]
-        slot: Slot[str] = self._words.slot(None, stamp=changes(db))
+        # A word of many texts weighs too little, and a long question has other words.
+        common = (
+            max(limit, collection(db, public_only=False).documents // 4) if len(free) <= MOST_WORDS else 1
+        )
+        free = [term for term in free if max(map(len, map(index.list_of, term.stems))) < common][:MOST_WORDS]
+        if not free or len(index.with_all(term.stems for term in query.telling)) >= limit:
+            return None
+        # A backlog of texts changes the index all the time.
+        slot: Slot[str] = self._words.slot(
+            None, stamp=-(changes(db) // _STALE_CHANGES) if has_unread(db) else changes(db)
+        )
         listed, wider = slot.value or slot.keep(long_words(db, 2 * _LEAST_PART)), query
         for term in free:
             found = set(_compounds(listed, term.word, spoken, index))

@@ -13,7 +13,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.phrases import has_phrases
-from pkn_protocol.search.query import Query, wanted_text
+from pkn_protocol.search.query import Query, excluded_parts, wanted_text
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, Starts
 from pkn_protocol.text.word_hashes import phrase_hashes
@@ -25,7 +25,7 @@ from pknd.storage.store.records.lookup import Held
 _CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
 _NO_WORD = re.compile(r"[\d.@/:_]")
 """Characters that mark a code. A hyphen does not: it joins ordinary words, which people also write apart."""
-_OPTION = re.compile(r"(?<!\S)--?[^\s\w]?\w+")
+_OPTION = re.compile(r"(?<!\S)--?\w+")
 _MOST_CODES = 3
 _MOST_TERMS = 16
 """In a query with more terms a code is only a detail."""
@@ -65,7 +65,8 @@ def _codes_in(typed: str) -> tuple[Sought, ...]:
 def sought_as_typed(query: Query) -> Sought:
     """Seek all words of a query in their order, and its options such as `-n` with their dashes."""
     phrase = sought_phrase(query.words)
-    options = [re.compile(rf"(?i)(?<![\w-]){re.escape(one)}") for one in _OPTION.findall(query.text)]
+    typed = {*_OPTION.findall(query.text), *(f"-{part.rstrip('*')}" for part in excluded_parts(query.text))}
+    options = [re.compile(rf"(?i)(?<![\w-]){re.escape(one)}") for one in typed]
     return phrase._replace(is_in=lambda text: all(one.search(text) for one in options) and phrase.is_in(text))
 
 

@@ -368,6 +368,9 @@ def _matches(
             if admit is not None and not admit(held):
                 continue
             if reasons is not None and not reasons.admit(db, held, text_of):
+                # A peer may send any stems with a word.
+                if reasons.is_spent and best is None:
+                    return
                 continue
             confirmed = True
             if needs_text:

@@ -146,7 +146,9 @@ class TextReader:
         except (LookupError, OriginalChanged, BadManifest, BadChunk) as error:
             # `pkn show` and `pkn verify` tell the user of a file that is gone.
             log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)
-            return one
+            return replace(one, extracted=one.kept)
+        if one.kept and facts.problem and len(facts.text) < len(one.kept.text):
+            return replace(one, extracted=one.kept)
         return replace(one, extracted=DocumentText(facts.text, facts.missing_text))
 
     def _write(

@@ -36,6 +36,10 @@ class Reasons:
         self._stems: dict[str, set[str]] = {}
         self._refuted = 0
 
+    @property
+    def is_spent(self) -> bool:
+        return self._refuted >= _MOST_REFUTED
+
     def admit(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> bool:
         """Tell whether an item has a reason to match. One whose text is missing may have."""
         # Related items are found by stems alone.
@@ -46,6 +50,8 @@ class Reasons:
         title = item.title.lower()
         if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
             return True
+        if self.is_spent:
+            return False
         text = text_of(db, held)
         if text is None and (
             has_page(held.record) or (item.payload and item.payload.size and counted_sketch(item))
@@ -53,7 +59,7 @@ class Reasons:
             return True
         if text and any(root in text for root in roots):
             return True
-        is_found = self._refuted < _MOST_REFUTED and self._is_in_item(db, held, whole_text(db, text or ""))
+        is_found = self._is_in_item(db, held, whole_text(db, text or ""))
         self._refuted += not is_found
         return is_found
 

@@ -16,7 +16,7 @@ from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import TOLD_APART
-from pkn_protocol.text.languages import STEMMERS, primary
+from pkn_protocol.text.languages import primary
 from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
 from pknd.library.search.exact_places import occurs, sought_as_typed
 from pknd.library.search.local import LocalHit
@@ -29,7 +29,7 @@ from pknd.storage.store.records.lookup import Held
 _IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
 """Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
 _MOST_EXAMINED = 200
-"""The newest documents of each kind of candidates."""
+"""The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
 _ENOUGH = 3
 """With so many of the best hits in the typed order, no others are sought."""
 _LEAST_SCORE = 1e-6
@@ -41,7 +41,7 @@ class TypedOrder:
         self._sought = sought_as_typed(query)
         self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
         self._is_common = all(map(stop_languages, query.words))
-        self._has_dashes = " -" in f" {query.text}"
+        self._has_dashes = bool(query.excluded) or " -" in f" {query.text}"
         self._has_order = len(self._sought.hashes) > HASH_BYTES or self._has_dashes
         self._is_phrase = query.phrases == (query.words,)
         self._hashes_suffice = not self._has_dashes and all(
@@ -93,7 +93,7 @@ class TypedOrder:
         # An item that has the dashes too is not excluded by them.
         pasted = replace(query, excluded=()) if query.excluded else query
         for candidates in kinds:
-            if docs := set(sorted(candidates - known)[-_MOST_EXAMINED:]):
+            if docs := candidates - known:
                 known |= docs
                 more = ranked(pasted, scored=self._scored(db, index, pasted, docs))
                 found += [_with_lead(hit, lead) for hit in more if (lead := self.lead(db, hit.held, text_of))]
@@ -113,12 +113,12 @@ class TypedOrder:
             return known if self._has_order else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
         if not terms:
-            return known.union(newest_with_hashes(db, hashes, ["", *languages(db)], most=_MOST_EXAMINED))
+            return known.union(newest_with_hashes(db, hashes, ["", *languages(db)]))
         docs = index.with_all(terms)
         if found := known.intersection(docs):
             found -= without_hashes(db, [*found], [hashes])
         if self._has_dashes or len(found) < _ENOUGH:
-            others = [doc for doc in docs[-_MOST_EXAMINED:] if doc not in known]
+            others = [doc for doc in docs[0 if self._has_dashes else -_MOST_EXAMINED :] if doc not in known]
             found.update(with_hashes(db, others, hashes) if others else ())
         return found
 
@@ -135,11 +135,11 @@ class TypedOrder:
             return []
         if all(stop_languages(term.word) for term in query.terms):
             langs = ["", *languages(db)]
-        elif any(hit.confirmed for hit in hits):
-            return []
         else:
-            langs = [lang for lang in languages(db) if primary(lang) in STEMMERS.keys() - {"en"}]
-        docs = set(newest_with_hashes(db, hashes, langs, most=_MOST_EXAMINED) if langs else ())
+            # German stems have no accents. Only its stop words do.
+            accented = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
+            langs = [lang for lang in languages(db) if primary(lang) in accented]
+        docs = set(newest_with_hashes(db, hashes, langs) if langs else ())
         docs -= {hit.held.rowid for hit in hits}
         return ranked(query, scored=self._scored(db, index, query, docs)) if docs else []
 

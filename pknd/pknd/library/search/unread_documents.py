@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
+from pkn_protocol.file_formats import PAGE_NAMES
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
@@ -25,7 +26,7 @@ from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
-from pknd.storage.store.index.document_texts import DocumentText, put_text
+from pknd.storage.store.index.document_texts import DocumentText, document_text, put_text
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
@@ -43,7 +44,7 @@ class Unread:
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
     `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
-    such as a PDF.
+    such as a PDF. `kept`: the text of an earlier extraction.
     """
 
     doc: int
@@ -55,12 +56,13 @@ class Unread:
     text: str | None
     extracted: DocumentText | None = None
     outdated: bool = False
+    kept: DocumentText | None = None
 
     @property
     def file(self) -> Payload | None:
         """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
-        item = self.record.body
-        return item.payload if isinstance(item, Item) and self.is_here and document_of(self.record) else None
+        item, is_due = self.record.body, self.is_here and self.extracted is None
+        return item.payload if isinstance(item, Item) and is_due and document_of(self.record) else None
 
 
 @value_class
@@ -110,6 +112,10 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         if held is None:
             continue
         text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
+        kind = document_of(held.record) if is_whole and is_here and not outdated else None
+        kept = document_text(db, doc) if kind and not term_vectors.passages_of(db, held) else None
+        # Earlier releases kept no page breaks.
+        is_final = kind and kept and kept.problem is None and kind.suffixes[0] not in PAGE_NAMES
         doubted = held.record.author in all_in_doubt
         found.append(
             Unread(
@@ -120,10 +126,12 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
                 bool(is_here),
                 doubted,
                 text,
+                kept if is_final else None,
                 outdated=bool(outdated),
+                kept=kept,
             )
         )
-        size += 0 if text is None else len(text)
+        size += len(kept.text if kept else text or "")
         if size >= AT_ONCE_BYTES:
             break
     return found

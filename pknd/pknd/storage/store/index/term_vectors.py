@@ -7,7 +7,6 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 from dataclasses import replace
-from itertools import islice
 
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.bookmarks import has_page
@@ -20,6 +19,8 @@ from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.rows import insert_rows
 
+_MOST_SCANNED_BYTES, _MOST_FOUND = 32 * 1024 * 1024, 1000
+"""Bounds of a search without postings: some 15 million words."""
 _WORDS = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
 
 
@@ -78,16 +79,19 @@ def with_hashes(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> l
     return [doc for doc, words in db.execute(_WORDS, (json.dumps(docs),)) if hashes in words]
 
 
-def newest_with_hashes(
-    db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], *, most: int
-) -> list[int]:
-    """Go through all texts in some languages for word hashes in a row."""
+def newest_with_hashes(db: sqlite3.Connection, hashes: bytes, langs: Sequence[str]) -> list[int]:
+    """Go through the newest texts in some languages for word hashes in a row."""
     statement = (
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
         " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
     )
+    found, left = list[int](), _MOST_SCANNED_BYTES
     with closing(db.execute(statement, (json.dumps(langs),))) as rows:
-        return list(islice((doc for doc, words in rows if hashes in words), most))
+        while left > 0 and len(found) < _MOST_FOUND and (row := rows.fetchone()):
+            left -= len(row[1])
+            if hashes in row[1]:
+                found.append(row[0])
+    return found
 
 
 def with_stems_in_a_row(
