@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
-from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Container, Mapping, Sequence
 from dataclasses import field
 from functools import partial
 from pathlib import Path
@@ -31,6 +31,7 @@ from pknd.transfer.importing.missing_files import gone_from
 
 _LEAST_ALIKE = 0.5
 """Git's default for renamed files."""
+_FRAME = re.compile(r"#+ .*|.*[:?][*_]*")
 _MOST_PAIRS = 200
 """Of each side, texts that are compared; a folder that was replaced whole is a new one."""
 
@@ -67,7 +68,9 @@ def find_missing(
     new = [Path(path) for path in changed if os.fsencode(path) not in places]
     renamed = {now: was for now, was in before.renamed.items() if now in new and os.fsencode(was) in paths}
     if fresh or paths != before.paths:
-        renamed |= _recognised(env, folder, paths, [one for one in new if one not in renamed], renamed)
+        renamed |= _recognised(
+            env, folder, paths, [one for one in new if one not in renamed], renamed, before
+        )
     elif renamed == before.renamed:
         return before
     everything = set(map(Path, found.stamps)) | {one.path for one in found.others}
@@ -81,6 +84,7 @@ def _recognised(
     paths: Collection[bytes],
     new: list[Path],
     renamed: Mapping[Path, Path],
+    before: Missing,
 ) -> dict[Path, Path]:
     if not new:
         return {}
@@ -88,8 +92,15 @@ def _recognised(
     below = env.store.read_now(partial(sources_below, folder=folder.path))
     missing = [one for one in below if os.fsencode(one.path) in paths and one.path not in known]
     usual = folder.audience or folder.usual
+    gone, folders = {Path(one.path) for one in before.gone}, {one.parent for one in new}
+    others = [one for one in below if os.fsencode(one.path) not in paths]
+    others.sort(key=lambda one: ("template" not in str(one.path).lower(), one.path.parent not in folders))
     return env.store.read_now(
-        lambda db: _renamed_files(db, env.store.files, new, missing, usual=usual) if missing else {}
+        lambda db: (
+            _renamed_files(db, env.store.files, new, missing, others[:_MOST_PAIRS], gone, usual=usual)
+            if missing
+            else {}
+        )
     )
 
 
@@ -107,13 +118,16 @@ def _renamed_files(
     files: BlockFiles,
     new: Sequence[Path],
     missing: Collection[Source],
+    others: Sequence[Source],
+    gone: Collection[Path],
     *,
     usual: str,
 ) -> dict[Path, Path]:
     """Find the earlier paths of new files among the `missing` ones; blocking.
 
-    A file with the same content is the same file, and so is one with half of its phrases, unless the item has
-    more readers than a new file gets (`usual`): the likeness may be that of a template.
+    A file with the same content is the same file, and so is one with half of its own phrases, unless the item
+    has more readers than a new file gets (`usual`). Lines that `others` have too are a template's. A file
+    that was `gone` before must come back with all its phrases.
     """
     waiting = {one.path: one for one in missing}
     found: dict[Path, Path] = {}
@@ -137,9 +151,18 @@ def _renamed_files(
         if not _is_wider(audience_of_source(db, one) or PRIVATE, usual)
         and (text := _text_before(db, files, one))
     }
+    common = {line for one in others if before for line in _lines(_text_before(db, files, one))}
+    own = {path: _phrases(text, common) for path, text in before.items()}
+    # An unrecognised note would get the folder's readers, so less is enough for one with fewer.
+    guarded = {path for path in before if audience_of_source(db, waiting[path]) != usual}
+    own |= {path: _phrases(before[path]) for path in guarded if not own[path]}
     for path, captured in changed.items():
-        now = captured.text or ""
-        alike = {earlier: _likeness(text, now) for earlier, text in before.items()}
+        now, alike = _phrases(captured.text or ""), dict[Path, float]()
+        for earlier in before:
+            size = min(len(own[earlier]), len(now)) if earlier in guarded else len(own[earlier])
+            share = len(own[earlier] & now) / max(size, 1)
+            if share == 1 or earlier in guarded or earlier not in gone:
+                alike[earlier] = share
         best = max(alike, key=alike.__getitem__, default=None)
         if best is not None and alike[best] >= _LEAST_ALIKE:
             found[path] = best
@@ -158,10 +181,12 @@ def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> s
     return "" if captured is None else (captured.text or "").strip()
 
 
-def _likeness(before: str, now: str) -> float:
-    """Compare two texts: the share of the phrases of the shorter one that are in both."""
-    if before in now:
-        # A note of two words has no phrase.
-        return 1.0
-    one, other = Counter(phrases(before)), Counter(phrases(now))
-    return (one & other).total() / max(min(one.total(), other.total()), 1)
+def _lines(text: str) -> list[str]:
+    return [line for line in map(str.strip, text.splitlines()) if line]
+
+
+def _phrases(text: str, common: Container[str] | None = None) -> set[str]:
+    """Collect a text's phrases. With `common`, leave out those lines, and headings, labels and questions."""
+    own = [line for line in _lines(text) if common is None or not (line in common or _FRAME.fullmatch(line))]
+    # A line of two words has no phrase.
+    return {phrase for line in own for phrase in phrases(line) or phrases(line, 1)}

@@ -13,7 +13,9 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.library.links.titles import Origin, Titles, names_file
 from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import widens
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.states import current_version
 from pknd.transfer.importing.survey import Survey
 
 _PICTURE = re.compile(r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE)
@@ -43,6 +45,10 @@ def account_of(
             if isinstance(target, int) and target in survey.files:
                 other = plans.get(target)
                 is_alive = other is not None and not widens(other.audience, plan.audience, people)
+            elif target is not None:
+                item = survey.items.get(target) if isinstance(target, int) else target
+                if item is not None and (held := current_version(db, item)) is not None:
+                    is_alive = not widens(held.record.audience or PUBLIC, plan.audience, people)
             counts[_PICTURE.search(href) is not None, is_alive] += 1
     return ImportAccount(
         pages,

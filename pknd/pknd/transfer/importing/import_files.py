@@ -302,7 +302,7 @@ class Importer:
             (
                 *_notes(survey, new),
                 *withheld,
-                *kept_narrow(survey, new, people),
+                *kept_narrow(survey, {**planned.same, **new}, people),
                 *done.notes,
                 *more,
                 *planned.placing.notes,

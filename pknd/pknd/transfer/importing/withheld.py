@@ -6,11 +6,13 @@ from collections.abc import Iterator, Mapping
 
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FileNote
+from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.survey import Survey, Surveyed
 
 
 def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list[FileNote]:
@@ -36,15 +38,19 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
         has, lacks = readers_in_words(people, now), readers_in_words(people, wanted)
         text = f"it is for {has}, and has not gone to {lacks}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
-        step = _import_for(path, wanted, people) if survey.widen is None else NextStep(Step.CONFIRM_READERS)
+        step = _sharing(one, wanted, people) if survey.widen is None else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
     return notes
 
 
-def kept_narrow(survey: Survey, new: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
+def kept_narrow(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
     """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
     usual = survey.asked or survey.default
-    for number, plan in new.items():
+    for number, plan in plans.items():
+        # The end of `draft: true` changes no text.
+        is_finished = survey.keeps and plan.audience == PRIVATE and not survey.files[number].is_shown
+        if plan.is_same and not is_finished:
+            continue
         if NoticeCode.READERS_OF_SOURCES.marks(plan.why):
             yield FileNote(
                 shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
@@ -57,9 +63,16 @@ def kept_narrow(survey: Survey, new: Mapping[int, Plan], people: PeopleView) -> 
         ):
             path, label = shown(plan.file.path), audience_label(people, plan.audience)
             yield FileNote(
-                path, Notice(f"its audience is still {label}, as before", _import_for(path, usual, people))
+                path,
+                Notice(
+                    f"its audience is still {label}, as before", _sharing(survey.files[number], usual, people)
+                ),
             )
 
 
-def _import_for(path: str, audience: str, people: PeopleView) -> NextStep:
-    return NextStep(Step.IMPORT_FOR, {"file": path, "audience": audience_label(people, audience)})
+def _sharing(one: Surveyed, audience: str, people: PeopleView) -> NextStep:
+    """Name the step that gives a file more readers. An import of a note alone leaves its pictures behind."""
+    label = audience_label(people, audience)
+    if one.links and one.source is not None and one.readers.audience(one.before)[0] == one.before:
+        return NextStep(Step.SHARE_ITEM, {"item": cid_text(one.source.item), "audience": label})
+    return NextStep(Step.IMPORT_FOR, {"file": shown(one.file.path), "audience": label})

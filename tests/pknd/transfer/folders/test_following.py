@@ -15,6 +15,7 @@ import pytest
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.control.work import ImportSummary
+from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import shown_by_waiting
 from pknd.transfer.importing.survey import Survey
@@ -269,3 +270,26 @@ def test_attached_texts_wait_for_their_note_as_pictures_do(tmp_path: Path) -> No
     write(tmp_path, {**files, **others, "diary.md": "[a](letter.html) [b](chat.txt) [c](leek.md)"})
     held = shown_by_waiting([str(tmp_path / name) for name in files | others], [str(tmp_path / "diary.md")])
     assert {Path(path).name for path in held} == set(files)
+
+
+@pytest.mark.slow
+async def test_a_new_note_from_the_same_template_takes_over_no_deleted_one(tmp_path: Path) -> None:
+    form = "## Who was there\n\n## What we decided\n\n{}\n\nSend these minutes to all who were absent.\n"
+    files = {"may.md": form.format("Sow leeks."), "april.md": form.format("Dig the bed.")}
+    async with following(tmp_path, files) as garden:
+        (garden.folder / "may.md").unlink()
+        write(garden.folder, {"june.md": form.format("Buy a hose.")})
+        await garden.rests()
+        items = (await garden.one.daemon.library.items.listed(ListFilter())).items
+        assert len(items) == 4 and all(one.id == one.item for one in items)
+
+
+@pytest.mark.slow
+async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_path: Path) -> None:
+    post = "# Beans\n\n![Beans](beans.png)\n"
+    files = {"beans.md": f"---\ndraft: true\n---\n{post}".encode(), "beans.png": PICTURE}
+    async with following(tmp_path, files, "public") as garden:
+        write(garden.folder, {"beans.md": post})
+        await garden.rests()
+        [advice] = (await garden.state()).notes
+        assert "--to public` shares it, with its pictures" in in_words(advice.note)

@@ -28,6 +28,8 @@ WAYS: Mapping[Step, Way] = {
     Step.SUGGEST_CHANGE: Way("Suggest a change", "/items/{item}/suggest"),
     Step.CUT_ITEM: Way("Make a copy", "/items/{item}/cut"),
     Step.CHANGE_READERS: Way("Share with…", "/items/{item}/readers"),
+    Step.REPLACE_PAGE: Way("Take the new text", "/bookmarks?replace=1&url={url}"),
+    Step.SHARE_ITEM: Way("Share it", "/items/{item}/readers"),
     Step.MAKE_PRIVATE: Way("Make it private", "/items/{item}/readers"),
     Step.SHOW_ITEM: Way("Open it", "/items/{item}"),
     Step.COMMENT: Way("Comment on it", "/items/{item}#answer"),

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sqlite3
 from base64 import b64encode
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterator
 from functools import partial
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary, SiteRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import visible_text
@@ -29,9 +32,12 @@ from pknd.library.links.embeds import Embeds, Text, assembled
 from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import named_item
 from pknd.library.links.titles import linking_by_name
+from pknd.library.publishing.attachments import MARKUP
+from pknd.library.publishing.uploads import is_uploaded
+from pknd.library.sources.places import EXPORTS
 from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.shown_text import joined_links
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -39,7 +45,8 @@ from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.source_files import all_sources
+from pknd.storage.store.sources.left_items import is_left
+from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
@@ -136,6 +143,9 @@ class SiteExport:
                 if (source := held.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
         listed = {cid: entry for cid, entry in self._entries.items() if self._is_listed(cid)}
+        for cid, entry in listed.items():
+            doubts = _doubts(db, cid, sources.get(cid), is_early=entry.date > now)
+            self._left_out += [FileNote(entry.title, doubt) for doubt in doubts]
         owners = {self._items[cid][0].owner: entry.author for cid, entry in listed.items()}
         pages = {cid: Chapter(entry.title, entry.path) for cid, entry in listed.items()}
         return WebPages(self._title, list(listed.values()), contents_of(db, owners, pages, now=now))
@@ -187,7 +197,11 @@ class SiteExport:
 
     def _write_web_page(self, cid: Cid, whole: Text, folder: ExportFolder, web_pages: WebPages) -> None:
         (one, item), entry = self._items[cid], self._entries[cid]
-        html, text = whole.html, assembled(whole, partial(self._linked, top="../"))
+        lost = set[str]()
+        html, text = whole.html, assembled(whole, partial(self._linked, top="../", lost=lost))
+        if lost:
+            names = ", ".join(f'"{unquote(href)}"' for href in sorted(lost))
+            self._left_out.append(FileNote(entry.title, f"the site lacks what it shows or links: {names}"))
         seen = visible_text(text)
         entry.words = " ".join(dict.fromkeys(seen.lower().split()))
         if html and one.is_markdown and item.page_sketch is None:
@@ -226,12 +240,14 @@ class SiteExport:
         # The title of an item that is not in the site must not become the words of a link.
         return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 
-    def _linked(self, html: str, links: Links, top: str) -> str:
+    def _linked(self, html: str, links: Links, top: str, lost: set[str] | None = None) -> str:
         """Clean a text. Its links lead to the site below `top`; those to other items become plain words."""
         room = _INLINE_BYTES
 
         def meant(href: str) -> Cid | None:
             cid = named_item(f"pkn:{links.item(href)}")
+            if lost is not None and cid not in self._entries:
+                lost.add(href)
             return cid if cid in self._entries else None
 
         def find(href: str) -> str | None:
@@ -268,6 +284,25 @@ class SiteExport:
         folder.write(FEED, None, atom_text(feed, now=now), time=now)
         for path, content in web_pages.others():
             folder.write(path, None, content, time=now)
+
+
+def _doubts(db: sqlite3.Connection, item: Cid, source: Source | None, *, is_early: bool) -> Iterator[str]:
+    """Name the signs that a post is not meant to be on the site."""
+    step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
+    if is_early:
+        yield "it is dated in the future, and is on the site already"
+    if source is None:
+        if is_left(db, item):
+            yield Notice("it is still on the site, though its file is a draft or has other readers now", step)
+    elif not (source.path.is_relative_to(EXPORTS) or is_uploaded(source.path)):
+        if not os.path.lexists(source.path):
+            yield Notice("it is still on the site, though its file is gone", step)
+        elif source.path.name.lower().endswith(MARKUP):
+            try:
+                if capture_file(source.path).audience == PRIVATE:
+                    yield Notice("it is still on the site, though its file is a draft or private", step)
+            except (DomainError, OSError):
+                yield "its file cannot be read, so the site may have an outdated text"
 
 
 def _site_folder(path: str, copies: LastCopies) -> ExportFolder:
