@@ -30,7 +30,8 @@ def folder_of_files(change: EditRequest) -> str | None:
     """Return the folder where the paths in a new text begin; None if it shows no file."""
     if change.path is not None:
         return os.path.dirname(change.path)  # noqa: PTH120
-    return os.getcwd() if any(sign in (change.text or "") for sign in ("![", "<img")) else None  # noqa: PTH109
+    text = change.text or change.append or ""
+    return os.getcwd() if any(sign in text for sign in ("![", "<img")) else None  # noqa: PTH109
 
 
 def with_whole_text(app: App, item: str, act: str) -> ItemDetail:

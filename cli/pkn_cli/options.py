@@ -56,6 +56,15 @@ def plain_filters() -> _Decorator:
     )
 
 
+def dates() -> _Decorator:
+    """Add --from and --until, which go by an item's own date."""
+    text = "Only items whose own date is in or {} a year (2019), month (2019-03) or day."
+    return _all(
+        click.option("--from", "dated_from", metavar="DATE", help=text.format("after")),
+        click.option("--until", "dated_until", metavar="DATE", help=text.format("before")),
+    )
+
+
 def ready() -> _Decorator:
     """Add --ready to a command that runs until Ctrl-C. Scripts that do not ask for the line never get it."""
     text = 'First print "ready" (with --json: {"ready": true}). Nothing is missed from then on.'

@@ -269,7 +269,8 @@ CREATE TABLE feed (
     due INTEGER,
     not_before INTEGER NOT NULL DEFAULT 0,
     failures INTEGER NOT NULL DEFAULT 0,
-    problem TEXT
+    problem TEXT,
+    first_url TEXT NOT NULL DEFAULT ''
 );
 
 CREATE TABLE feed_entry (
@@ -295,6 +296,11 @@ CREATE TRIGGER news_change_11 AFTER DELETE ON feed_entry WHEN EXISTS (SELECT 1 F
 CREATE TRIGGER news_change_9 AFTER INSERT ON feed_entry WHEN EXISTS (SELECT 1 FROM news WHERE about =
     new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+
+CREATE TABLE feed_twin (
+    twin BLOB PRIMARY KEY,
+    kept BLOB NOT NULL
+) WITHOUT ROWID;
 
 CREATE TABLE floor (
     author BLOB PRIMARY KEY,
@@ -740,13 +746,17 @@ CREATE TABLE record (
     is_derived INTEGER NOT NULL DEFAULT 0,
     is_join INTEGER NOT NULL DEFAULT 0,
     is_notice INTEGER NOT NULL DEFAULT 0,
-    sets_trash INTEGER NOT NULL DEFAULT 0
+    sets_trash INTEGER NOT NULL DEFAULT 0,
+    dated INTEGER,
+    has_feed INTEGER NOT NULL DEFAULT 0,
+    feed_url TEXT
 );
 CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND shown;
 CREATE INDEX record_author ON record(author, time);
 CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)
     WHERE kind = 'comment' AND shown;
 CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL;
+CREATE INDEX record_feed ON record(feed_url) WHERE feed_url IS NOT NULL;
 CREATE INDEX record_grant ON record(scope, author, time, id) WHERE kind = 'grant';
 CREATE INDEX record_head ON record(item, author) WHERE head;
 CREATE INDEX record_inner ON record(inner) WHERE inner IS NOT NULL;
@@ -763,6 +773,7 @@ CREATE INDEX record_remark ON record(item, kind, author, time)
 CREATE INDEX record_remark_shown ON record(item, kind, author)
     WHERE kind IN ('comment', 'rating', 'share', 'tagging') AND shown;
 CREATE INDEX record_unopened ON record(scope) WHERE kind = 'sealed' AND inner IS NULL;
+CREATE INDEX record_url ON record(url, kind) WHERE url IS NOT NULL;
 CREATE INDEX record_without_effect ON record(author) WHERE NOT understood;
 CREATE TRIGGER bookmark_went AFTER DELETE ON record WHEN old.kind = 'bookmark' BEGIN
     DELETE FROM web_page WHERE item = old.item AND NOT EXISTS (

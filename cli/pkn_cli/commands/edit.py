@@ -36,6 +36,7 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a",
         "pkn edit h2kq7xmv3a notes.md",
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
+        "pkn edit Shopping --append '- oat milk'",
         "pkn edit h2kq7xmv3a@3",
         "pkn edit h2kq7xmv3a --to team",
         "pkn edit hr/ --folder people --team aero",
@@ -47,6 +48,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.argument("item", metavar="ITEM|FOLDER/")
 @click.argument("source", metavar="[FILE|-]", required=False, type=click.Path(allow_dash=True))
+@click.option("-a", "--append", metavar="TEXT", help="Add this at the end; - reads it from standard input.")
 @click.option("--title", metavar="T", help="New title. An empty one removes a folder's title.")
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="New tag, in place of all old ones; repeatable."
@@ -77,6 +79,7 @@ def edit(
     app: App,
     item: str,
     source: str | None,
+    append: str | None,
     title: str | None,
     tags: tuple[str, ...],
     folder: str | None,
@@ -121,6 +124,8 @@ def edit(
     An admin of two teams can move any page or folder from one into the other.
     """
     positions = (before is not None) + (after is not None) + first
+    if append is not None and (source or audience or discard_draft):
+        raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
     if discard_draft:
         if any((source, title, tags, folder, positions, no_tags, lang, kind, suggest, audience)):
             raise click.UsageError("--discard-draft goes with no other change")
@@ -148,6 +153,7 @@ def edit(
     change = EditRequest(
         path=file_given(source),
         text=text_from_stdin() if source == "-" else None,
+        append=text_from_stdin() if append == "-" else append,
         title=title,
         tags=() if no_tags else tags or None,
         lang=lang,

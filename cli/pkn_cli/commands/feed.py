@@ -1,4 +1,4 @@
-"""`pkn feed`: add, list, refresh, remove, export, serve."""
+"""`pkn feed`: add, list, read, refresh, remove, export, serve."""
 
 from __future__ import annotations
 
@@ -14,19 +14,22 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
+from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import ago, count, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import title_of
+from pkn_cli.output.items import age_of, title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import accent, bold
+from pkn_cli.output.terminal import accent, bold, columns
 from pkn_cli.saving import save
 from pkn_cli.work import run_work
 from pkn_protocol.control.feeds import (
     ADD_FEED,
     DOWNLOAD,
+    ENTRIES,
     FEEDS,
     FEEDS_AS_OPML,
+    MARK_ENTRIES,
     REFRESH_FEEDS,
     REMOVE_FEED,
     SERVE_FEED,
@@ -36,11 +39,14 @@ from pkn_protocol.control.feeds import (
     AddFeedRequest,
     Download,
     DownloadRequest,
+    Entries,
+    EntryFilter,
     Feed,
     FeedChoice,
     FeedRemoval,
     RefreshedFeeds,
     RefreshFeedsRequest,
+    SeenEntries,
 )
 
 _LIST_ENDINGS = (".opml", ".xml")
@@ -65,7 +71,7 @@ class _Time(click.ParamType[int]):
 def feed() -> None:
     """Follow blogs, news sites and podcasts.
 
-    Their entries arrive in pkn news, and pkn query finds them. Only you can read them.
+    Their entries arrive in pkn news and pkn feed read, and pkn query finds them. They are private.
     """
 
 
@@ -143,7 +149,7 @@ def list_feeds(app: App) -> None:
             [
                 one.number,
                 one.title,
-                one.entries,
+                f"{one.entries}, {one.unread} unread" if one.unread and columns() else one.entries,
                 "" if one.looked is None else ago(one.looked),
                 "never" if one.next is None else ago(one.next),
                 _problem(one),
@@ -154,6 +160,55 @@ def list_feeds(app: App) -> None:
         soft=(5,),
         spare=(3, 4),
     )
+
+
+@feed.command(
+    "read",
+    prints="a table of entries, newest first: reference, whether it is unread, title, feed and date.",
+    examples=["pkn feed read --unread", "pkn feed read harbour", "pkn feed read 3 --mark-all"],
+)
+@click.argument("feed", required=False)
+@click.option("--unread", is_flag=True, help="Only unread entries.")
+@click.option(
+    "--limit", type=click.IntRange(1, 1000), default=30, metavar="N", help="Show at most N (default 30)."
+)
+@click.option("--peek", is_flag=True, help="Do not mark the listed entries as read.")
+@click.option("--mark-all", is_flag=True, help="Mark the entries beyond the limit as read too.")
+def read_entries(app: App, feed: str | None, unread: bool, limit: int, peek: bool, mark_all: bool) -> None:
+    """List the entries of one feed, or of all.
+
+    An entry counts as read once it is listed. pkn show prints its text, and pkn feed get downloads its
+    recording.
+    """
+    if peek and mark_all:
+        raise click.UsageError("--peek and --mark-all cannot be used together")
+    found = read(Entries, reply := app.client.json(ENTRIES, EntryFilter(feed, unread, limit)))
+    if app.json:
+        app.print_json(reply)
+    elif found.entries:
+        rows = [
+            [
+                item_ref(one.item.item),
+                "unread" * one.unread,
+                one.item.title,
+                one.item.feed,
+                age_of(one.item),
+                one.enclosures or "",
+            ]
+            for one in found.entries
+        ]
+        numbered = remember_items(app.home, [one.item.item for one in found.entries])
+        headers = ["item", "state", "title", "feed", "date", "files"]
+        print_table(headers, rows, flexible=2, soft=(3,), spare=(5,), numbered=numbered)
+    else:
+        app.note(f"there are no {'unread ' * unread}entries")
+    shown = tuple(one.item.item for one in found.entries if one.unread)
+    if mark_all or (shown and not peek):
+        app.client.json(MARK_ENTRIES, SeenEntries(feed, None if mark_all else shown))
+    if (more := found.total - len(found.entries)) and not (mark_all or app.json):
+        app.note(
+            f"{more:,} more, {found.unread - len(shown):,} of them unread; --unread or --limit N shows them"
+        )
 
 
 def _problem(one: Feed) -> str:

@@ -40,6 +40,7 @@ _PAGE = 1_000
     ],
 )
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
+@options.dates()
 @options.audience("Only items for this audience.")
 @options.team()
 @click.option("--mine", is_flag=True, help="Only your own items.")
@@ -59,6 +60,8 @@ def list_items(
     author: str | None,
     kind: str | None,
     since: int | None,
+    dated_from: str | None,
+    dated_until: str | None,
     limit: int,
     audience: str | None,
     circle: str | None,
@@ -85,6 +88,8 @@ def list_items(
         since,
         audience,
         mine,
+        dated_from=dated_from,
+        dated_until=dated_until,
         unanswered=unanswered,
         unconfirmed=unconfirmed,
     )
@@ -151,6 +156,8 @@ def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
         tags=wanted.tags,
         kind=wanted.kind,
         since=wanted.since,
+        dated_from=wanted.dated_from,
+        dated_until=wanted.dated_until,
     )
 
 

@@ -182,4 +182,7 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
 
 
 def _mark_seen(app: App, found: News, circle: str | None) -> None:
-    app.client.json(MARK_SEEN, SeenRequest(found.upto, circle))
+    entries = tuple(line.item.item for line in found.lines if line.item.feed)
+    app.client.json(MARK_SEEN, SeenRequest(found.upto, circle, entries or None))
+    if not app.json and (unread := sum(line.count - 1 for line in found.lines if line.feed)):
+        app.note(f"{count(unread, 'more entry', 'more entries')} to read: {typed('feed read --unread')}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from dataclasses import replace
 from typing import Any
 
@@ -38,12 +39,14 @@ _HOPELESS = frozenset(
     "publish",
     prints="a line for each item: reference, title, kind and size, and who may read it.",
     examples=[
+        "pkn publish -m 'Call the plumber' --to private",
         "pkn publish notes.md --tag physics",
         "pkn publish https://www.rfc-editor.org/rfc/rfc8032 --note 'Test vectors in 7.1'",
         "echo 'Drag falls when the layer turns turbulent.' | pkn publish - --to public",
     ],
 )
 @click.argument("what", nargs=-1, type=click.Path(allow_dash=True))
+@click.option("-m", "--text", metavar="TEXT", help="Publish these words as a note, in place of WHAT.")
 @click.option("--title", metavar="T", help="Title (default: from the text, else the file's name).")
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="Tag, such as physics or physics/fluids; repeatable."
@@ -53,12 +56,14 @@ _HOPELESS = frozenset(
 @click.option("--folder", metavar="PATH", help="Folder in the tree, such as policies/travel.")
 @click.option("--note", metavar="TEXT", help="Your note on a bookmark; - reads it from standard input.")
 @click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
+@click.option("--replace-page", is_flag=True, help="Replace a saved page even by a much shorter one.")
 @options.audience("Who may read it (default: the setting default_audience).")
 @options.keep_metadata
 @options.yes("Do not ask about more readers, or about keys and passwords.")
 def publish(
     app: App,
     what: tuple[str, ...],
+    text: str | None,
     title: str | None,
     tags: tuple[str, ...],
     kind: str | None,
@@ -66,6 +71,7 @@ def publish(
     folder: str | None,
     note: str | None,
     offline: bool,
+    replace_page: bool,
     audience: str | None,
     keep_metadata: bool,
     yes: bool,
@@ -78,7 +84,7 @@ def publish(
     Publish a changed file or the same URL again to make a new version. It keeps its readers unless you give
     --to; more readers need your yes. An unchanged file is left alone.
 
-    The page of a bookmark is fetched, and its text stays on this machine. Your readers get address, title, a
+    The page of a bookmark is fetched, and its text stays on your machines. Your readers get address, title, a
     short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
     or with a password or token in it, stays private unless you give --to.
 
@@ -87,6 +93,8 @@ def publish(
 
     Exit status 1 means that something could not be published; the rest is published. Undo: pkn retract.
     """
+    if text is not None and (what or not text.strip()):
+        raise click.UsageError("--text takes some words in quotes, and no WHAT")
     if len(what) > 1 and title is not None:
         raise click.UsageError("--title needs exactly one WHAT")
     if note is not None and not (what and all(map(_URL.fullmatch, what))):
@@ -94,6 +102,7 @@ def publish(
     common = PublishRequest(
         text=text_from_stdin() if note == "-" else note,
         fetch=not offline,
+        replace_page=replace_page,
         title=title,
         tags=tags,
         kind=None if kind is None else Kind(kind),
@@ -104,12 +113,12 @@ def publish(
         keep_metadata=keep_metadata,
     )
     if len(what) <= 1:
-        _publish(app, common, _source(what[0]) if what else {"text": text_given((), "text")})
+        _publish(app, common, _source(what[0], what) if what else {"text": text or text_given((), "text")})
         return
     failed = 0
     for name in what:
         try:
-            _publish(app, common, _source(name))
+            _publish(app, common, _source(name, what))
         except Failure as failure:
             # Wrong usage is wrong for all of them.
             if failure.code in _HOPELESS or failure.status is Exit.WRONG_USAGE:
@@ -159,7 +168,7 @@ def _history(published: Published) -> str:
     return f"history {item_ref(published.item)}"
 
 
-def _source(what: str) -> dict[str, str]:
+def _source(what: str, every: tuple[str, ...]) -> dict[str, str]:
     """Return the part of the request that says what to publish: a path, a URL, or `-` for standard input."""
     if what == "-":
         return {"text": "-"}
@@ -174,7 +183,10 @@ def _source(what: str) -> dict[str, str]:
         return {"path": path}
     if _URL.fullmatch(what):
         return {"url": what}
-    raise no_file(what, f"to publish a text from standard input: {typed()} publish -")
+    words = what if any(map(os.path.lexists, every)) else " ".join(every)
+    audience = click.get_current_context().params["audience"]
+    flags = shlex.join(["-m", words, *(["--to", audience] if audience else [])])
+    raise no_file(what, f"to publish these words as a note: {typed()} publish {flags}")
 
 
 def _count_files(folder: str) -> str:

@@ -47,6 +47,7 @@ from pkn_protocol.control.query import (
 )
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
 @options.filters(default_limit=DEFAULT_HITS, most=MOST_HITS)
+@options.dates()
 @options.team()
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
@@ -62,6 +63,8 @@ def query(
     author: str | None,
     kind: str | None,
     since: int | None,
+    dated_from: str | None,
+    dated_until: str | None,
     limit: int,
     circle: str | None,
     local: bool,
@@ -91,6 +94,8 @@ def query(
         author=author,
         kind=None if kind is None else Kind(kind),
         since=since,
+        dated_from=dated_from,
+        dated_until=dated_until,
         limit=limit,
         scope=scope,
         circle=circle,

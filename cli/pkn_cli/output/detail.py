@@ -69,8 +69,9 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
         yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"
     if item.has_page:
         yield ""
-        yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
-        yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
+        yield dim("From the page:" if item.page_text is None else "The page, as you saved it:")
+        page = item.page_markdown or item.page_text or item.excerpt
+        yield from text_lines(page, markdown=bool(item.page_markdown), title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
     yield from _thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
     fields = [
@@ -98,7 +99,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
     own = item.trust is Trust.SELF
     parts = [
         reference,
-        after_first_writer(item.begun_by, name_of(item, own=own))
+        after_first_writer(item.begun_by, harmless(item.feed or "") or name_of(item, own=own))
         + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
         "" if own else place_of_item(item)[0],
         ago(item.time) if item.dated is None else date(item.dated),

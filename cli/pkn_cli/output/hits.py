@@ -9,9 +9,9 @@ from contextlib import contextmanager
 
 import click
 
-from pkn_cli.output.amounts import age, size
+from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import ref_of, title_of, verdict_words, writers_of
+from pkn_cli.output.items import age_of, ref_of, title_of, verdict_words, writers_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
@@ -81,7 +81,7 @@ def _about(hit: Hit) -> list[str]:
     parts = [writers_of(hit), *place_of_item(hit)]
     if hit.doubted:
         parts.append("summaries found false")
-    parts.append(age(hit.time))
+    parts.append(age_of(hit))
     parts.extend(map(verdict_words, hit.verdicts[:1]))
     if hit.by_meaning:
         parts.append("found by meaning")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_cli.output.amounts import age, ago, size
+from pkn_cli.output.amounts import age, ago, date, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import after_first_writer, author_name, item_ref, name_of
 from pkn_cli.output.tables import print_table
@@ -14,9 +14,14 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
-    return author_name(
+    return harmless(item.feed or "") or author_name(
         item.author, item.author_name, claimed=item.author_claimed, own=item.trust is Trust.SELF
     )
+
+
+def age_of(item: ItemSummary) -> str:
+    """Give the date that an item states, or else its age."""
+    return age(item.time) if item.dated is None else date(item.dated)
 
 
 def writers_of(item: ItemSummary) -> str:
@@ -48,7 +53,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
                 item.kind,
                 "".join(f"[{harmless(one.mark)}] " for one in item.verdicts[:1]) + title_of(item.title),
                 writers_of(item),
-                age(item.time),
+                age_of(item),
                 size(item.size) if item.size else "",
                 item.audience,
                 ", ".join(item.tags),

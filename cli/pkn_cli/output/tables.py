@@ -96,7 +96,7 @@ def _print(cells: Sequence[Sequence[str]], widths: Sequence[int], *, numbered: b
 def _padded(row: Sequence[str], widths: Sequence[int], *, header: bool) -> str:
     return "".join(
         (bold(text) if header else accent(text) if column == 0 else text)
-        + " " * (widths[column] - display_width(text) + _GAP)
+        + " " * (max(widths[column] - display_width(text), 0) + _GAP)
         for column, text in enumerate(row)
     )
 

@@ -53,7 +53,7 @@ from pknd.library.deleting.retract import Retracting
 from pknd.library.deleting.service import Deleting
 from pknd.library.editing.attaching import Attaching, WithFiles
 from pknd.library.editing.document_pages import DocumentPages
-from pknd.library.editing.edit import edited
+from pknd.library.editing.edit import edited, with_appended
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, SharedEdit, plan_edit
@@ -71,6 +71,7 @@ from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
+from pknd.library.reading.periods import checked_period
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
@@ -154,6 +155,7 @@ class Items:
         self._passing = passing
         self._media = media
         self._web_pages = web_pages
+        self._appending = asyncio.Lock()
         self._bookmarks = BookmarkList(env.store.files)
         self.erasing = Erasing(env, publisher)
         self.retracting = Retracting(env, people, publisher)
@@ -211,6 +213,11 @@ class Items:
 
         It is sent if the request says so, or if only the owner's machine may publish edits to this page.
         """
+        if request.append is not None:
+            # Two lines that are added at once would conflict.
+            async with self._appending:
+                detail = await self.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
+                return await self.edit(detail.id, with_appended(detail.for_editor(), request))
         change = WithFiles(request)
         if request.files_in and await self.attaching.shows_files(request):
             named = await self._env.store.read(lambda db: find_record(db, ref))
@@ -584,6 +591,8 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         wanted.since,
         audience,
         env.now(),
+        dated_from=checked_period(wanted.dated_from, env.now()),
+        dated_until=checked_period(wanted.dated_until, env.now()),
         feeds=not wanted.mine,
         unanswered=wanted.unanswered,
         attachments=wanted.attachments,

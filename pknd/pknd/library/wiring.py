@@ -23,6 +23,7 @@ from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.legacy.misread import MisreadItems
+from pknd.library.legacy.web_pages import convert_web_pages
 from pknd.library.live.colleagues import Colleagues
 from pknd.library.live.service import Live
 from pknd.library.news.gatherer import Gatherer
@@ -144,6 +145,7 @@ class LibraryWing:
             "edits": partial(self.editing.accepting.run, sync),
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
             "misread": self.misread.run,
+            "web pages": partial(convert_web_pages, env, publisher),
             "joins": partial(Joins(env, publisher).run, sync),
             "kept words": partial(KeptWords(env, publisher, items.retracting).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 from pknd.base.tasks import Loop
 from pknd.formats.media.feed_reader import FeedReader
@@ -46,6 +47,7 @@ class TransferWing:
             self.feed_reader,
             library.items.deleting,
             Enclosures(env, publisher, library.http),
+            library.news,
         )
         importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config)
@@ -58,7 +60,10 @@ class TransferWing:
         self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher))
         self.exports = Exports(env, people, library.items.contents)
         self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, library.queries), site)
-        self.loops: dict[str, Loop] = {"feeds": refresher.run, "folders": self.folders.run}
+        self.loops: dict[str, Loop] = {
+            "feeds": partial(refresher.run, network.caught_up_with_devices),
+            "folders": self.folders.run,
+        }
 
     async def close(self) -> None:
         await asyncio.to_thread(self.feed_reader.close)

@@ -26,6 +26,8 @@ class TreeRequest:
     since: int | None = between(0, 2**48, None)
     private: bool = True
     """Private items count too."""
+    dated_from: str | None = None
+    dated_until: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,8 @@ as feeds."""
 from __future__ import annotations
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.work import Work
 from pkn_protocol.values import dataclass
 
@@ -39,6 +40,43 @@ class Feed:
     next: int | None
     failures: int = 0
     problem: str | None = None
+    unread: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class EntryFilter:
+    """`feed` is a number, an address or a title; null for all feeds."""
+
+    feed: str | None = None
+    unread: bool = False
+    limit: int = between(1, 1_000, 30)
+    offset: int = between(0, 10**9, 0)
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """`enclosures` counts its recordings and files."""
+
+    item: ItemSummary
+    unread: bool
+    enclosures: int
+
+
+@dataclass(frozen=True, slots=True)
+class Entries:
+    """Newest first. `total` and `unread` count all that the filter admits."""
+
+    entries: tuple[Entry, ...]
+    total: int
+    unread: int
+
+
+@dataclass(frozen=True, slots=True)
+class SeenEntries:
+    """`items` are ids of entries; null for all of `feed`, or of all feeds."""
+
+    feed: str | None = None
+    items: tuple[str, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +221,8 @@ class FeedRemoval:
 
 FEEDS = Route("GET /v1/feeds", NOTHING, Feeds, "List followed feeds")
 ADD_FEED = Route("POST /v1/feeds", AddFeedRequest, AddedFeeds, "Follow feeds", status=201, slow=True)
+ENTRIES = Route("GET /v1/feeds/entries", EntryFilter, Entries, "List entries")
+MARK_ENTRIES = Route("POST /v1/feeds/seen", SeenEntries, Feeds, "Mark entries as read", large=True)
 FEEDS_AS_OPML = Route("GET /v1/feeds/opml", NOTHING, FeedList, "List followed feeds as OPML")
 REFRESH_FEEDS = Work("POST /v1/feeds/refresh", RefreshFeedsRequest, RefreshedFeeds, "Look for new entries")
 DOWNLOAD = Work("POST /v1/feeds/download", DownloadRequest, Download, "Download an enclosure")

@@ -58,6 +58,8 @@ class PublishRequest:
     """Its folder in the tree of its circle or author, such as "policies/travel"."""
     onward: bool = False
     """The readers of this question may pass it on to a friend, with the user's name."""
+    replace_page: bool = False
+    """Save the fetched page even if it is much shorter than the saved one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +90,8 @@ class EditRequest:
     message: str = ""
     files_in: str | None = None
     """Absolute path where the text's paths begin. Newly shown files, as `![](a.png)`, are attached."""
+    append: str | None = None
+    """Text to add at the end of the current one, in place of `path` and `text`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,7 +262,7 @@ class ItemDetail:
     `lost_original` says what has become of the own file that the content is read from, if it is not what it
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
     that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
-    at `url`. `page_text` is its readable text, on the machine that fetched it. `from_feed`: it is an entry of
+    at `url`. `page_text` is its readable text, on its author's own machines. `from_feed`: it is an entry of
     a feed, with so many `enclosures` to download. `document_text` is the text that was extracted from a
     document, or its beginning if `document_cut`. `missing_text` says why some or all of it is missing.
     `hidden_comments` also stand in `text`, unless the request has `hidden=0`; `size` is that of the shared
@@ -383,6 +387,10 @@ class ItemDetail:
     """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
     content_problem: str = field(default="", kw_only=True)
     """The reason why a go-between did not bring the content."""
+    page_markdown: str | None = field(default=None, kw_only=True)
+    """`page_text` with its headings, links, lists, code and tables, if it was saved with them."""
+    feed: str | None = field(default=None, kw_only=True)
+    """The title of the feed whose entry it is."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -32,6 +32,18 @@ def moment_of(text: str, now: datetime) -> int:
         ) from None
 
 
+def period_of(text: str, now: datetime) -> str:
+    """Read a year (2019), a month (2019-03), a day or a time back, as an ISO date or its beginning.
+
+    Raises:
+        ValueError: it is none.
+    """
+    if re.fullmatch("[0-9]{4}(-0[1-9]|-1[0-2])?", typed := text.strip()):
+        return typed
+    moment = datetime.fromtimestamp(moment_of(typed, now) / 1000, now.tzinfo)
+    return (moment if _BACK.fullmatch(typed.lower()) else datetime.fromisoformat(typed)).date().isoformat()
+
+
 def minutes_of(text: str) -> int:
     """Read a time span (30min, 12h, 7d, 2w) in minutes.
 

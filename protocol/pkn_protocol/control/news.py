@@ -268,6 +268,8 @@ class SeenRequest:
 
     upto: int
     circle: str | None = None
+    entries: tuple[str, ...] | None = None
+    """The ids of the feeds' entries that were shown. The others stay unread, but leave the bundled news."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -56,6 +56,9 @@ class QueryRequest:
     """The sections of `circle` count as that circle."""
     patient: bool = False
     """Wait the whole `timeout_ms` even if it is the default, which may end after 2 s with results."""
+    dated_from: str | None = None
+    dated_until: str | None = None
+    """The first and last year, month or day, such as 2019-03. An item without a date counts by its time."""
 
 
 @dataclass(frozen=True, slots=True)

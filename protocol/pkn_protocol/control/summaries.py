@@ -63,6 +63,12 @@ class ItemSummary:
     """The name of the person through whom an item from beyond the horizon came."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
     """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
+    dated: int | None = field(default=None, kw_only=True)
+    """The date that the item states, such as that of an imported note."""
+    feed: str | None = field(default=None, kw_only=True)
+    """The title of the feed whose entry it is. `author` has then only fetched it."""
+    has_page: bool = field(default=False, kw_only=True)
+    """Its excerpt and passages may be of a web page."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +103,9 @@ class ListFilter:
     """Only items in or below this folder."""
     sections: bool = False
     """The sections of the circle in `audience` count as that circle."""
+    dated_from: str | None = None
+    dated_until: str | None = None
+    """The first and last year, month or day, such as 2019-03. An item without a date counts by its time."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -107,6 +107,8 @@ class Item:
     """The readers of this question may pass it on, with its author's name."""
     referral: Referral | None = None
     """This question passes on the one in `derived_from`."""
+    feed: str | None = None
+    """The title of the feed whose entry this private bookmark is."""
 
 
 @value_class

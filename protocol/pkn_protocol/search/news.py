@@ -137,8 +137,8 @@ class Told:
 def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | None = BUNDLE_ABOVE) -> Told:
     """Arrange news in at most `limit` lines, most personal first, then newest first.
 
-    More than `bundle_above` pieces with one reason and one person or saved question share a line. So do all
-    ratings of an item and all entries of a feed. None disables bundling. If lines exceed the limit, even
+    More than `bundle_above` pieces with one reason and one person, feed or saved question share a line.
+    So do all ratings of an item. None disables bundling. If lines exceed the limit, even
     pairs are bundled. The latest arrivals that still do not fit wait for the next call.
     """
     if not pieces:
@@ -183,7 +183,7 @@ def grouped(pieces: Iterable[NewsPiece]) -> dict[Group, list[NewsPiece]]:
 
 
 def _most_apart(group: Group, above: int) -> int:
-    return 1 if group[1] == "rating" or group[0] is Reason.FEED else above
+    return 1 if group[1] == "rating" else above
 
 
 def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:

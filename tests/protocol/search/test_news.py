@@ -112,7 +112,7 @@ def test_matches_are_bundled_by_the_first_question_that_they_match_whoever_wrote
 
 def test_a_feed_has_one_line_and_no_person_shares_it() -> None:
     found = [NewsPiece(n, ME, n, Reason.FEED, feed=1 + n % 2) for n in range(1, 6)]
-    assert [(line.count, line.newest.seq) for line in lines_of(found, limit=9).lines] == [(3, 5), (2, 4)]
+    assert [(line.count, line.newest.seq) for line in lines_of(found, limit=4).lines] == [(3, 5), (2, 4)]
     assert reason_for(Arrival(own=True, trusted=False, feed=True), lambda: True) is Reason.FEED
 
 

@@ -255,7 +255,7 @@ def _finding(router: Router, to: Services) -> None:
         news.FOLLOW_NEWS,
         lambda asked: to.library.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
     )
-    bind(news.MARK_SEEN, lambda asked: to.library.news.seen(asked.upto, asked.circle))
+    bind(news.MARK_SEEN, lambda asked: to.library.news.seen(asked.upto, asked.circle, asked.entries))
     bind(news.WATCH, to.library.news.watch)
     bind(news.WATCHES, to.library.news.watches)
     bind(news.SAVE_WATCH, to.library.news.save)
@@ -287,6 +287,8 @@ def _transfer(router: Router, to: Services) -> None:
     bind(exporting.EXPORT_SITE, to.transfer.exports.site)
     bind(exporting.EXPORT_BUNDLE, to.transfer.exports.bundle)
     bind(feeds.FEEDS, to.transfer.feeds.feeds)
+    bind(feeds.ENTRIES, to.transfer.feeds.entries)
+    bind(feeds.MARK_ENTRIES, to.transfer.feeds.mark_seen)
     bind(feeds.ADD_FEED, to.transfer.feeds.add)
     bind(feeds.FEEDS_AS_OPML, to.transfer.feeds.exported)
     bind(feeds.REFRESH_FEEDS, to.transfer.feeds.refresh)

@@ -109,6 +109,8 @@ class Near:
 
     def speaker(self, item: ItemSummary) -> Speaker:
         """The author of an item."""
+        if item.feed:
+            return Speaker(item.feed, item.feed, 0, is_feed=True)
         person = self._by_id.get(item.author)
         by = speaker(
             item.author,

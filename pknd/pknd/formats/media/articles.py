@@ -2,21 +2,91 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
+from copy import deepcopy
+from unicodedata import normalize
+
+import lxml.etree
 import lxml.html
 import trafilatura
 
+from pknd.formats.capture.syntax.html_documents import is_hidden
+from pknd.formats.capture.syntax.html_markdown import HEADINGS, UNSEEN, Element
 from pknd.formats.media.facts import Facts, packed
+from pknd.formats.media.feed_texts import absolute, html_of, markdown_of
+
+_LEAST_CHARS = 20
+"""A shorter run of text may stand in a menu as well as in the article."""
+_CORE_SHARE = 0.8
+"""The innermost element with this share of the text is the article."""
+_TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
+_AROUND = re.compile(
+    r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
+    r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
+)
+"""Tags, classes and roles of the parts around an article."""
 
 
-def read_article(data: bytes) -> bytes:
-    """Read the title of a web page in UTF-8, and its text without menus, banners and comments."""
+def read_article(data: bytes, address: str) -> bytes:
+    """Read the title of a web page in UTF-8, and its text as Markdown without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
     # The title for previews mostly lacks the name of the site.
     places = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
     title = next(filter(None, (str(document.xpath(f"normalize-space({place})")) for place in places)), "")
-    return packed(Facts(title=title, text=trafilatura.extract(document, include_comments=False) or ""))
+    base = absolute(document.xpath("string(//base/@href)"), address) or address
+    # The library finds the prose well, but drops many of the headings, links and blocks of code within it.
+    prose = trafilatura.extract(deepcopy(document), include_comments=False) or ""
+    lxml.etree.strip_elements(document, *UNSEEN, "svg", "select", "textarea", with_tail=False)
+    weights = _prose_chars(document, letters := _letters(prose))
+    if 2 * weights[document] <= len(letters) and len(_letters(document.text_content())) < len(letters):
+        # The prose stands in a script's data.
+        return packed(Facts(title=title, text=markdown_of(html_of(prose), base)))
+    _prune(document, weights)
+    for heading in document.xpath("(//h1)[1]"):
+        if _letters(heading.text_content()) in _letters(title):
+            heading.drop_tree()
+    return packed(
+        Facts(title=title, text=markdown_of(lxml.html.tostring(document, encoding="unicode"), base))
+    )
+
+
+def _letters(text: str | None) -> str:
+    return re.sub(r"\W+", "", normalize("NFC", text or ""))
+
+
+def _prose_chars(document: Element, prose: str) -> Counter[Element]:
+    """Count the characters of `prose` within each element."""
+    weights = Counter[Element]()
+    for element in reversed(list(document.iter())):
+        runs = map(_letters, (element.text, *(child.tail for child in element)))
+        own = sum(len(run) for run in runs if len(run) >= _LEAST_CHARS and run in prose)
+        weights[element] = own + sum(weights[child] for child in element)
+    return weights
+
+
+def _prune(document: Element, weights: Counter[Element]) -> None:
+    """Drop the elements without prose: all beside the article, and those within it that are menus or such."""
+    core, least = document, _CORE_SHARE * weights[document]
+    while core.tag != "article" and (inner := [one for one in core if weights[one] > least]):
+        if inner[0].tag in _TEXT_BLOCKS:
+            break
+        core = inner[0]
+    above, waiting = set(core.iterancestors()), [(document, False)]
+    while waiting:
+        parent, is_inside = waiting.pop()
+        is_inside = is_inside or parent is core or parent.tag in _TEXT_BLOCKS
+        has_prose = weights[parent] > sum(weights[one] for one in parent if one.tag not in _TEXT_BLOCKS)
+        for child in list(parent):
+            names = " ".join((child.tag, child.get("class", ""), child.get("role", ""), child.get("id", "")))
+            is_around = child.tag not in HEADINGS and _AROUND.search(names.lower().replace("_", " "))
+            is_near = is_inside or (has_prose and (parent not in above or child.tag in _TEXT_BLOCKS))
+            if not weights[child] and (is_around or not is_near or is_hidden(child)):
+                child.drop_tree()
+            elif child.tag not in ("pre", "code"):
+                waiting.append((child, is_inside or not weights[child]))
 
 
 # The process opens no file once it has begun. A short input makes the library load all its fallbacks.
-read_article(b"<html><body><div>short</div><p>text</p></body></html>")
+read_article(b"<html><body><div>short</div><p><a href=a>text</a></p></body></html>", "https://example.org/")

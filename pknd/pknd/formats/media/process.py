@@ -115,7 +115,7 @@ def _feed_answers() -> _Answers:
 def _article_answers() -> _Answers:
     from pknd.formats.media.articles import read_article
 
-    return {"article": lambda file, _: read_article(file.read())}
+    return {"article": lambda file, asked: read_article(file.read(), asked["address"])}
 
 
 if __name__ == "__main__":

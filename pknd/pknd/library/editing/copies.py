@@ -41,7 +41,7 @@ from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import sources_of
-from pknd.storage.store.sources.web_pages import web_page_text
+from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 
 _MARK = " (moved)"
@@ -88,7 +88,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
             captured,
             audience,
             expires=held.record.expires,
-            web_page_text=web_page_text(db, held.record) or "",
+            web_page=saved_page(db, held.record),
         ).stating(handle=handle_of(db, old), was=state_of(db, old).lineage)
     )
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import AuthorId, cid_text
@@ -36,6 +37,30 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.store import Store
+
+_APPENDABLE = ("text/markdown", "text/plain")
+_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
+"""The beginning of a list's entry or a table's row."""
+
+
+def with_appended(item: ItemDetail, request: EditRequest) -> EditRequest:
+    """Turn a request to append into one with the whole text. Lists and tables go on without a gap."""
+    added, text = (request.append or "").strip("\r\n"), (item.text or "").rstrip("\r\n")
+    if not added.strip() or request.path or request.text is not None or request.restore:
+        raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
+    if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE):
+        problem = f"{item.title!r} is no note whose whole text is here"
+        raise DomainError(ErrorCode.CONFLICT, problem, "comment on it instead")
+    end = "\r\n" if "\r\n" in text else "\n"
+    gap = 0 if not text else 1 if _ROW.match(added) and _ROW.match(text.rpartition("\n")[2]) else 2
+    whole, base = f"{text}{end * gap}{added}{end}", None if item.shown else item.id
+    # A hashtag in the text would replace the tags.
+    tags = (
+        (*item.tags, *capture_markdown(added, fallback_title="").tags)
+        if request.tags is None
+        else request.tags
+    )
+    return replace(request, append=None, text=whole, tags=tags, base=base, shown=item.shown)
 
 
 def edited(

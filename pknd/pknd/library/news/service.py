@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
@@ -25,9 +26,9 @@ from pkn_protocol.control.news import (
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.ids import BadId, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
@@ -61,7 +62,7 @@ from pknd.storage.store.news.unread import (
     count_unseen,
     has_news,
     last_look,
-    mark_item_seen,
+    mark_items_seen,
     mark_seen,
     seen_news,
     unseen,
@@ -72,7 +73,7 @@ from pknd.storage.store.records.places import is_blank_front
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import count_versions, distinct_versions
-from pknd.storage.store.sources.feeds import feed_of
+from pknd.storage.store.settings import ENTRIES_COUNTED
 
 LineReader = Callable[[sqlite3.Connection, Unseen], NewsLine]
 
@@ -110,8 +111,14 @@ class NewsFeed:
         """
         if seen:
             return await self._history(limit, bundled, circle)
-        await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
+        await self.caught_up()
         return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
+
+    async def caught_up(self) -> None:
+        await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
+
+    def summary_reader(self) -> Callable[[sqlite3.Connection, Held], ItemSummary]:
+        return partial(summary_of, view=self._people.view, holders=self._holders())
 
     async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
         """List the items that the user is asked to read and sign. Each stays in the inbox until signed."""
@@ -159,7 +166,7 @@ class NewsFeed:
         if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
             return False
         try:
-            await self._env.store.write(lambda db: mark_item_seen(db, cid, now=now))
+            await self._env.store.write(lambda db: mark_items_seen(db, [cid], now=now))
         except DiskFull as error:
             # A full disk must not keep the user from reading. The entries stay unread.
             log.failure("news.not_marked", error)
@@ -189,12 +196,16 @@ class NewsFeed:
                 people_after = _latest(news, people_after)
                 yield news
 
-    async def seen(self, upto: int, circle: str | None = None) -> Seen:
+    async def seen(self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None) -> Seen:
         """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
         now, audience = self._env.now(), self._audience(circle)
+        try:
+            shown = None if entries is None else list(map(parse_cid, entries))
+        except BadId as error:
+            raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
 
         def work(db: sqlite3.Connection) -> Seen:
-            mark_seen(db, upto=upto, now=now, audience=audience)
+            mark_seen(db, upto=upto, now=now, audience=audience, entries=shown)
             return Seen(count_unseen(db, now=now), now)
 
         return await self._env.store.write(work)
@@ -331,7 +342,11 @@ class NewsFeed:
         def work(db: sqlite3.Connection) -> News:
             unread = self._unread.read(db, self._env.now())
             told, total = unread.told(
-                limit=limit, bundled=bundled, audience=self._audience(circle), after=after
+                limit=limit,
+                bundled=bundled,
+                audience=self._audience(circle),
+                after=after,
+                counted=ENTRIES_COUNTED.get(db) or 0,
             )
             lines = [self._line(db, unread.by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
             looked = last_look(db)
@@ -390,11 +405,10 @@ def _line(
     about, state = distinct_versions(db, held.record.item_id), state_of(db, held.record.item_id)
     heads = [version for version in about if version.head and version.shown]
     event, time = one.piece.event, held.record.time
-    is_entry = one.piece.reason is Reason.FEED
     reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
     if one.since == 0:
         reason = NewsReason.PUBLISHED
-    feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
+    remark = NO_REMARK
     mention_line = ""
     if one.piece.remark:
         remark = told_remark(db, said := current_remark(db, held), about, view)
@@ -412,7 +426,7 @@ def _line(
         mention_line = line_in_page(db, files, view, [v for v in heads if mentions(v, view.me)])
     line = NewsLine(
         reason,
-        summary_of(db, held, view, holders),
+        summary := summary_of(db, held, view, holders),
         count,
         one.piece.changed,
         one.piece.watches if count == 1 or one.piece.reason is not Reason.MATCH else one.piece.watches[:1],
@@ -421,7 +435,7 @@ def _line(
         remark.kind,
         remark.value,
         _wordings(db, files, state),
-        None if feed is None else feed[1],
+        summary.feed if one.piece.reason is Reason.FEED else None,
         mention=is_mention,
         personal=one.piece.reason in PERSONAL,
         seen=one.seen,

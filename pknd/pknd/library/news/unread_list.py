@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, Told, grouped, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, Reason, Told, grouped, lines_of
 from pknd.storage.store.news.changed_items import changed_since, last_change
 from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
 
@@ -56,15 +56,18 @@ class Unread:
         audience: str | None = None,
         after: int = 0,
         personal: bool = False,
+        counted: int = 0,
     ) -> tuple[Told, int]:
         """Arrange the unread news in display lines. Also return the number of entries that pass the filters.
 
         `after` skips the entries up to that number. `personal` keeps only inbox entries, such as mentions.
+        Bundled news leave out the entries of feeds through `counted`.
         """
         pieces = [
             one.piece
             for seq, one in self.by_seq.items()
             if seq > after
+            and not (bundled and seq <= counted and one.piece.reason is Reason.FEED)
             and audience in (None, one.audience)
             and (not personal or one.piece.reason in PERSONAL)
         ]

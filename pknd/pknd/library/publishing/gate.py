@@ -20,6 +20,7 @@ from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.saved_pages import SavedPage, page_fields
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
@@ -83,6 +84,14 @@ def retraction_draft(
         along=along,
         premises=premises,
     )
+
+
+def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
+    """Draft the records that keep a bookmark's web page, for the user's devices alone."""
+    return [
+        UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, premises=())
+        for fields in page_fields(version.id, page)
+    ]
 
 
 def sign_draft(

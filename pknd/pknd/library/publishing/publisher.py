@@ -14,12 +14,15 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED, MOVED
 from pkn_protocol.records.batches import BATCH
 from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.feed_entries import ENTRY, EntryMark
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -38,7 +41,15 @@ from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
-from pknd.library.publishing.gate import Along, Gate, UnsignedRecord, check_writable, expect_added, sign_draft
+from pknd.library.publishing.gate import (
+    Along,
+    Gate,
+    UnsignedRecord,
+    check_writable,
+    expect_added,
+    page_drafts,
+    sign_draft,
+)
 from pknd.library.publishing.next_version import version_time, with_lasting
 from pknd.library.publishing.premises import Overtaken, Premise, replanning
 from pknd.library.publishing.uploads import is_uploaded
@@ -62,7 +73,7 @@ from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
-from pknd.storage.store.sources.web_pages import put_web_page
+from pknd.storage.store.sources.web_pages import plain_text, saved_page
 
 _P = ParamSpec("_P")
 _NO_FIELDS = Item("")
@@ -95,7 +106,10 @@ class UnsignedVersion:
     """An existing version whose binary content the draft reuses."""
     expires: int | None = None
     """When the item expires and is deleted on all machines, in ms since 1970."""
-    web_page_text: str = ""
+    base: Record | None = None
+    """The version that the draft continues."""
+    entry: EntryMark | None = None
+    web_page: SavedPage | None = None
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
@@ -121,6 +135,7 @@ class UnsignedVersion:
             ATTACHED: self.is_attached,
             MOVED: self.is_notice,
             BATCH: self.batch or False,
+            ENTRY: self.entry is not None and self.entry.packed(),
         }
         return {name: value for name, value in fields.items() if value}
 
@@ -364,9 +379,12 @@ class Publisher:
     def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[Made]) -> None:
         files, arrivals = self._env.store.files, []
         for one in made:
-            if one.draft.web_page_text:
+            # Each version has its own copy, so that older ones can be erased.
+            base = one.draft.base or one.record
+            if has_page(one.record) and (page := one.draft.web_page or saved_page(db, base)):
                 # First, so that the index finds it.
-                put_web_page(db, one.record.item_id, one.draft.web_page_text)
+                for part in page_drafts(one.record, page):
+                    expect_added(gate.store(sign_draft(self._env, part)), one.record)
             inner = None if one.record.audience is None else one.record
             arrivals.append(Arrival(gate.seal(one.record), inner, one.sketch, complete=one.plan is not None))
         outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)
@@ -404,7 +422,7 @@ class Publisher:
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
         hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
-        body = as_annex(with_web_page(body, draft.web_page_text) if draft.web_page_text else body)
+        body = as_annex(with_web_page(body, plain_text(draft.web_page)) if draft.web_page else body)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
         def linked(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:
@@ -420,8 +438,8 @@ class Publisher:
             time = version_time(db, state, draft.replaces, now)
             new = with_lasting(self._opened(body, draft, state.kind), state, time)
             new = replace(new, cleaned=draft.fields.cleaned or level_of(db, state, draft.replaces) or None)
-            if not draft.web_page_text and new.url is not None and draft.replaces:
-                new = with_web_page_of(db, new, draft.replaces[0])
+            if not draft.web_page and new.url is not None and draft.base:
+                new = with_web_page_of(new, body_of(draft.base))
             new, text = linked(db, replace(new, handle=handle_of(db, item)))
             return new, time, text
 
@@ -499,5 +517,5 @@ def _bytes_needed(made: Made) -> int:
         3 * len(made.record.block)
         + sum(len(block) for _, block in blocks)
         + size
-        + len(made.draft.web_page_text)
+        + (len(made.draft.web_page.text) if made.draft.web_page else 0)
     )

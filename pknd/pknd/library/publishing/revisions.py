@@ -36,6 +36,7 @@ def draft_next(
         replaces,
         Item("", links=origin_of(body) if has_new_text else body.links, **repeated_fields(body)),
         same_as=base if keeps_content and not has_new_text else None,
+        base=base,
         expires=base.expires,
         premises=(goes_on(state, base.id),),
     )

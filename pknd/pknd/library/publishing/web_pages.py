@@ -7,15 +7,16 @@ from __future__ import annotations
 
 import asyncio
 import re
-import sqlite3
 from contextlib import suppress
 from dataclasses import replace
 
 from pkn_protocol.file_formats import PDF
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
-from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.saved_pages import MOST_BYTES, SavedPage
 from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
@@ -29,10 +30,8 @@ from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.facts import Facts, unpacked
 from pknd.formats.media.reader import MediaReader
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.sources.web_pages import plain_text
 
-WEB_PAGE_TEXT_BYTES = 256 * 1024
-"""Limit on the text kept of a web page: some 40,000 words, indexed in tens of milliseconds."""
 _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 """Size and time limits of a fetch. A paper as PDF fits, and the user is waiting."""
 _MARKUP_BYTES = 4 * 1024 * 1024
@@ -50,6 +49,15 @@ class WebPage:
     text: str = ""
     problem: str | None = None
     is_private: bool = False  # the page is on a private network
+    is_markdown: bool = False
+
+    @property
+    def saved(self) -> SavedPage | None:
+        return SavedPage(self.text, self.is_markdown) if self.text else None
+
+    @property
+    def plain(self) -> str:
+        return plain_text(SavedPage(self.text, self.is_markdown))
 
 
 class WebPageFetcher:
@@ -69,38 +77,39 @@ class WebPageFetcher:
         except FetchError as error:
             problem = "; ".join(filter(None, (error.message, error.hint)))
             return WebPage(problem=problem, is_private=is_private or error.is_private)
-        read = await asyncio.to_thread(self._read, answer)
-        text = clipped(read.text[:WEB_PAGE_TEXT_BYTES], WEB_PAGE_TEXT_BYTES).strip()
+        read, is_markdown = await asyncio.to_thread(self._read, answer)
+        text = clipped(read.text[:MOST_BYTES], MOST_BYTES).strip()
         title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
-        return WebPage(
-            title, text, None if text else "the page has no readable text", is_private or answer.is_private
-        )
+        lack = None if text else "the page has no readable text"
+        return WebPage(title, text, lack, is_private or answer.is_private, is_markdown)
 
     def close(self) -> None:
         """End the child process that parses HTML."""
         self._articles.close()
 
-    def _read(self, answer: Answer) -> Facts:
+    def _read(self, answer: Answer) -> tuple[Facts, bool]:
+        """Extract title and text, and tell whether the text is Markdown."""
         data = answer.data or b""
         if answer.media_type == PDF:
-            return self._media.facts(PDF, reader_of(data), len(data)) or Facts()
+            return self._media.facts(PDF, reader_of(data), len(data)) or Facts(), False
         source = decode_html(data, answer.charset)
         if answer.media_type not in _HTML:
-            return Facts(text=source)
+            return Facts(text=source), answer.media_type == "text/markdown"
         data = source.encode("utf-8", "replace")[:_MARKUP_BYTES]
-        reply = self._articles.ask({"do": "article", "size": len(data)}, reader_of(data), len(data))
+        asked = {"do": "article", "size": len(data), "address": answer.address}
+        reply = self._articles.ask(asked, reader_of(data), len(data))
         with suppress(ValueError):
             if (found := unpacked(reply or b"")).text:
-                return found
+                return found, True
         # A list of links has no article, and still has words.
         title, text = title_and_text(source)
-        return Facts(title=title or "", text=text)
+        return Facts(title=title or "", text=text), False
 
 
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
     """Build a WebPage from the text of an RSS or Atom entry."""
     # Strip the URLs: in a paid feed they contain a secret.
-    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), WEB_PAGE_TEXT_BYTES).strip())
+    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), MOST_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:
@@ -112,10 +121,16 @@ def with_web_page(item: Item, text: str) -> Item:
     )
 
 
-def with_web_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
+def with_web_page_of(item: Item, before: Item) -> Item:
     """Copy the web page's preview and search words from a bookmark's earlier version to its new one."""
-    held = get(db, version)
-    before = None if held is None else held.record.body
-    if not isinstance(before, Item) or before.page_sketch is None or before.url != item.url:
+    if before.page_sketch is None or before.url != item.url:
         return item
     return replace(item, excerpt=before.excerpt, page_sketch=before.page_sketch)
+
+
+def is_much_shorter(web_page: WebPage, bookmark: Record) -> bool:
+    """Tell whether a web page has lost a third of the words that a bookmark saved, as behind a paywall."""
+    before = page_words(bookmark)
+    if before is None or not web_page.text:
+        return False
+    return 3 * len(analyse(web_page.plain, analysed_as(body_of(bookmark)))) < 2 * before.length

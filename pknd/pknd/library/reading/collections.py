@@ -30,6 +30,7 @@ from pknd.library.editing.moves import no_folder, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.folders import Folders
+from pknd.library.reading.periods import checked_period
 from pknd.library.reading.recent_changes import Changes, changes_in
 from pknd.library.reading.whereabouts import note_of
 from pknd.library.references import find_item
@@ -303,7 +304,14 @@ class Collections:
         if request.author is not None:
             owner = find_person(db, view, request.author)
         wanted = Filter(
-            clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
+            clean_tags(request.tags),
+            None,
+            request.kind,
+            request.since,
+            audience,
+            now := self._env.now(),
+            dated_from=checked_period(request.dated_from, now),
+            dated_until=checked_period(request.dated_until, now),
         )
         without = view.circles if owner == view.me and audience is None and not is_whole else ()
         return TreeReader(db, replace(wanted, private=request.private), owner, without)

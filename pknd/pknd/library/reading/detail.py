@@ -12,7 +12,6 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.deleting.plans import is_joint
 from pknd.library.links.connections import Connections, origin_of
-from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import trasher
 from pknd.library.reading.whereabouts import folder_of, parent_note
@@ -30,7 +29,7 @@ from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, writers_of
 from pknd.storage.store.sources.feeds import enclosures_of
-from pknd.storage.store.sources.web_pages import web_page_text
+from pknd.storage.store.sources.web_pages import plain_text, saved_page
 
 
 def detail_of(
@@ -66,6 +65,7 @@ def detail_of(
         state = TextState.UNREACHABLE
     else:
         state = TextState.CUT if item.payload.size > SHOWN_TEXT_BYTES else TextState.WHOLE
+    saved = saved_page(db, record)
     return ItemDetail(
         id=summary.id,
         item=summary.item,
@@ -122,9 +122,11 @@ def detail_of(
         link=item_link(summary.item),
         text=text,
         text_state=state,
-        page_text=web_page_text(db, record),
+        page_text=plain_text(saved) if saved else None,
+        page_markdown=saved.text if saved and saved.is_markdown else None,
+        feed=summary.feed,
         has_page=has_page(record),
-        from_feed=is_feed_entry(db, held),
+        from_feed=summary.feed is not None,
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=incoming.cuttings,
         annexes=incoming.annexes,

@@ -10,6 +10,7 @@ from pkn_protocol.pages.history import wording_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
 from pknd.library.contents.document_excerpts import excerpt_here
@@ -22,6 +23,7 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.sources.feeds import feed_title
 
 
 @value_class
@@ -72,6 +74,9 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         size=0 if item.payload is None else item.payload.size,
         have_payload=have,
         sources=holders.of(record.author, have=have),
+        dated=record.dated,
+        feed=feed_title(db, record) if record.author == view.me else None,
+        has_page=has_page(record),
         verified=True,
         doubted=record.author in view.doubted,
         verdicts=verdicts_on(db, held, view),

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
@@ -21,6 +21,7 @@ from pkn_protocol.search.filters import TypedFilters
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.periods import checked_period
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
@@ -63,6 +64,8 @@ def wanted_by(
         max(times, default=None),
         audience,
         now,
+        dated_from=checked_period(request.dated_from, now),
+        dated_until=checked_period(request.dated_until, now),
         folder=None if request.folder is None else checked_folder(request.folder).rstrip("/"),
         sections=tuple(one.id for one in view.sections_of(audience)) if audience and request.sections else (),
     )
@@ -80,6 +83,8 @@ def admits(wanted: Filter, record: Record) -> bool:
         and (wanted.folder is None or f"{item.path or ''}/".startswith(wanted.folder + "/"))
         and (wanted.kind is None or record.kind == wanted.kind)
         and (wanted.since is None or record.time >= wanted.since)
+        and (wanted.dated_from is None or _own_day(record) >= wanted.dated_from)
+        and (wanted.dated_until is None or _own_day(record)[: len(wanted.dated_until)] <= wanted.dated_until)
         and record.time <= wanted.now + MOST_AHEAD_MS
         and (record.expires is None or record.expires > wanted.now)
         and all(
@@ -87,6 +92,15 @@ def admits(wanted: Filter, record: Record) -> bool:
             for t in map(str.casefold, wanted.tags)
         )
     )
+
+
+def _own_day(record: Record) -> str:
+    time = record.time if record.dated is None else record.dated
+    try:
+        moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time)
+        return (moment.astimezone() if time % 86_400_000 else moment).date().isoformat()
+    except (OverflowError, OSError, ValueError):
+        return "0000" if time < 0 else "9999"
 
 
 def taken_back(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:

@@ -12,6 +12,7 @@ from pkn_protocol.control.items import MOST_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.values import value_class
@@ -33,7 +34,7 @@ from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
-from pknd.library.publishing.web_pages import WebPage
+from pknd.library.publishing.web_pages import WebPage, is_much_shorter
 from pknd.library.sources.erased_words import CHECK_FILE, ERASED
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import file_now, source_of
@@ -49,7 +50,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, source_at
-from pknd.storage.store.sources.web_pages import web_page_text
+from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 
 
@@ -236,7 +237,7 @@ def _new_bookmark(given: Given, request: PublishRequest, default: str, default_l
         audience = PRIVATE
         notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
     said = with_fields(_named_by(web_page, captured, default_lang), request)
-    return ToWrite(UnsignedVersion(said, audience, web_page_text=web_page.text), tuple(notes))
+    return ToWrite(UnsignedVersion(said, audience, web_page=web_page.saved), tuple(notes))
 
 
 def _bookmark_again(
@@ -250,27 +251,32 @@ def _bookmark_again(
     default_lang: str,
 ) -> ToWrite | Unchanged:
     item, record, web_page = before.record.body, before.record, given.web_page
-    was = record.audience or PUBLIC
+    was, saved, notes = record.audience or PUBLIC, saved_page(db, record), list[str]()
+    if not request.replace_page and is_much_shorter(web_page, record):
+        kept = saved or SavedPage("")
+        web_page = replace(web_page, text=kept.text, is_markdown=kept.is_markdown)
+        problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
+        notes.append(Notice(problem, NextStep(Step.REPLACE_PAGE, {"url": request.url or ""})))
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
-        other = _new_bookmark(given, request, was, default_lang)
+        other = _new_bookmark(replace(given, web_page=web_page), request, was, default_lang)
         behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
         stays = _note_on_other(audience_label(people, was), record.item_id)
-        return replace(other, notes=(*other.notes, *behind, stays))
-    notes = [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
+        return replace(other, notes=(*notes, *other.notes, *behind, stays))
+    notes += [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
     if web_page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
         # The user has shared the address, and nothing of what is behind it.
         web_page = WebPage()
         notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = as_written(db, record, note_of(db, files, item))
     is_new = request.text is not None and request.text != note
-    if not is_new and _says_all(db, record, request) and web_page.text in ("", web_page_text(db, record)):
+    if not is_new and _says_all(db, record, request) and web_page.saved in (None, saved):
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     captured = with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request)
     state = state_of(db, record.item_id)
     replaces = replaced_with(db, [record.id, *state.wording.merged])
     draft = draft_next(state, record, captured, replaces, has_new_text=is_new)
-    return ToWrite(replace(draft, expires=None, web_page_text=web_page.text), tuple(notes))
+    return ToWrite(replace(draft, expires=None, web_page=web_page.saved), tuple(notes))
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
@@ -292,7 +298,7 @@ def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captu
     # A title that the user chose stays.
     if web_page.title and captured.title == address_title(captured.url or ""):
         captured = replace(captured, title=web_page.title)
-    return replace(captured, lang=guess_language(web_page.text, default_lang)) if web_page.text else captured
+    return replace(captured, lang=guess_language(web_page.plain, default_lang)) if web_page.text else captured
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:

@@ -53,7 +53,12 @@ class OwnState:
             return set()
         name_if_unnamed(db, keys.device)
         topics = self._replace_void()
-        held, values = held_settings(db), self._values()
+        held = held_settings(db)
+        # A release that did not know feeds has kept them without following them.
+        feeds = (one for one in held.values() if one.setting.topic == "feed")
+        if unread := [one.setting for one in feeds if one.seen == UNSET != one.setting.value]:
+            self._write(unread)
+        values = self._values()
         now = self.env.now() if held or is_source else _UNKNOWN_AGE
         gone = {key: UNSET for key, one in held.items() if _can_unset(one.setting)}
         for key, value in (gone | values).items():
@@ -159,7 +164,7 @@ class OwnState:
             ]
             # Names are set free first: two people may have swapped theirs.
             for one in changed:
-                if topic.can_unset and one.key in values:
+                if topic.can_unset and not topic.in_place and one.key in values:
                     topic.write(self.db, self.env.keys, one.name, UNSET)
             for one in changed:
                 try:

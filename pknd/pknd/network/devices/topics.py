@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
 from pkn_protocol.values import value_class
+from pknd.formats.http_client.urls import web_address
 from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import is_device_name
 from pknd.social.people.petnames import checked_petname
@@ -31,22 +32,39 @@ from pknd.storage.store.social.other_devices import take_epoch, take_opinion
 from pknd.storage.store.social.peers import add_address, peers
 from pknd.storage.store.social.people import choose_petname, chosen_petnames, holder_of_petname, opinions
 from pknd.storage.store.social.teams import choose_root, chosen_roots
+from pknd.storage.store.sources.feeds import (
+    StoredFeed,
+    all_feeds,
+    digest_of,
+    feed_at,
+    feed_numbered,
+    put_feed,
+    remove_feed,
+)
+from pknd.storage.store.sources.shared_feeds import (
+    follow_feed,
+)
 
 _LATEST = 2**48
 _TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
+_FIRST_LOOK_MS = 600_000
+"""The device that added a feed has this long to bring its entries."""
+_LEAST_EVERY_MS = 300_000
 
 
 @value_class
 class Topic:
     """`read` gives the values by name. `write` takes one, and raises ValueError or DomainError if it is bad.
 
-    `can_unset`: a name that `read` no longer gives was removed by the user.
+    `can_unset`: a name that `read` no longer gives was removed by the user. `in_place`: a new value must not
+    unset the old one first.
     """
 
     read: Callable[[sqlite3.Connection, Keys], Mapping[str, bytes]]
     write: Callable[[sqlite3.Connection, Keys, str, bytes], None]
     can_unset: bool = False
+    in_place: bool = False
 
 
 def _fields(value: bytes) -> Fields:
@@ -247,6 +265,51 @@ def _write_watched(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
     put_watched(db, row)
 
 
+def _read_feeds(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {
+        digest_of(feed.first_url).hex(): encode(
+            {
+                "first": feed.first_url,
+                "url": feed.url,
+                "title": feed.title,
+                "tags": list(feed.tags),
+                "added": feed.added,
+                **({"every": feed.every} if feed.every else {}),
+            }
+        )
+        for feed in all_feeds(db)
+    }
+
+
+def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    rows = db.execute("SELECT number, first_url FROM feed").fetchall()
+    held = next((feed_numbered(db, number) for number, url in rows if digest_of(url).hex() == name), None)
+    if value == UNSET:
+        if held is not None:
+            remove_feed(db, held.number)
+        return
+    f = _fields(value)
+    first, url, added = (
+        f.text("first", _TEXT_BYTES),
+        f.text("url", _TEXT_BYTES),
+        f.integer("added", 0, _LATEST),
+    )
+    if digest_of(first).hex() != name:
+        raise ValueError("a feed under another name")
+    web_address(url)
+    held, tags = held or feed_at(db, url), checked_list(f.take("tags"), "tags", 0, len(value))
+    feed = replace(
+        held or StoredFeed(0, url, due=added + _FIRST_LOOK_MS),
+        first_url=min(first, held.first_url) if held else first,
+        url=url,
+        title=f.text("title", _TEXT_BYTES, least=0),
+        tags=tuple(checked_text(tag, "tags", _TEXT_BYTES, 0) for tag in tags),
+        every=f.optional_integer("every", _LEAST_EVERY_MS, _LATEST),
+        added=added,
+    )
+    (put_feed if held else follow_feed)(db, feed)
+
+
 TOPICS: Mapping[str, Topic] = {
     TRUST: Topic(_read_trust, _write_trust),
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
@@ -257,6 +320,7 @@ TOPICS: Mapping[str, Topic] = {
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),
     "watched": Topic(_read_watched, _write_watched, can_unset=True),
+    "feed": Topic(_read_feeds, _write_feed, can_unset=True, in_place=True),
     "device": Topic(_read_names, _write_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }

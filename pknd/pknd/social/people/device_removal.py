@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 from typing import Protocol
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
 from pkn_protocol.control.devices import OwnDevice
 from pkn_protocol.control.errors import ErrorCode
@@ -35,6 +36,10 @@ from pknd.storage.store.social.recovery import forget_states, put_back_state, re
 from pknd.storage.store.social.teams import (
     teams,
 )
+from pknd.storage.store.sources.shared_feeds import (
+    has_unshared_feeds,
+)
+from pknd.storage.store.sources.web_pages import count_missing_pages
 
 
 class Peers(Protocol):
@@ -80,7 +85,7 @@ class DeviceRemoval:
             await self._check_caught_up(found)
         device, cutoff, now = DeviceId(bytes.fromhex(found.id)), cutoff_of(request, added=added), env.now()
         trusted: list[str] = []
-        leaving = await env.store.read(lambda db: list(self._leaving(db, device, cutoff)))
+        losses = await env.store.read(lambda db: list(self._losses(db, device, cutoff)))
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
@@ -105,11 +110,15 @@ class DeviceRemoval:
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
             trusted=tuple(trusted),
-            warnings=(*_warnings(plan, recovered=recovered), *leaving) if request.dry_run else (),
+            warnings=(*_warnings(plan, recovered=recovered), *losses) if request.dry_run else (),
         )
 
-    def _leaving(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
-        view = self._people.view
+    def _losses(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
+        view, advice = self._people.view, "update pkn there, and let the two computers meet first"
+        if pages := count_missing_pages(db, view.me, device):
+            yield f"this computer lacks {count(pages, 'article')} saved on it: {advice}"
+        if has_unshared_feeds(db, view.me, device):
+            yield f"it may follow feeds that this computer lacks: {advice}"
         for team in teams(db).values():
             if found := intruders(db, team, device, cutoff.time, cutoff.received, self._env.now()) - {
                 view.me

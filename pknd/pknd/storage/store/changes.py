@@ -101,9 +101,16 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     ),
     Topic.UNDELIVERED: ("INSERT ON undelivered",),
     Topic.RECEIPTS: ("UPDATE ON undelivered", "DELETE ON undelivered"),
-    Topic.FEEDS: ("INSERT ON feed",),
+    Topic.FEEDS: (
+        "INSERT ON feed",
+        "INSERT ON feed_twin",
+        "INSERT ON record WHEN new.audience = 'private' AND new.item IN (SELECT twin FROM feed_twin)",
+    ),
     Topic.OWN_STATE: (
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
+        "INSERT ON feed",
+        "DELETE ON feed",
+        "UPDATE ON feed WHEN (new.url, new.title) <> (old.url, old.title)",
         "INSERT ON epoch",
         "INSERT ON device_retraction",
         *(

@@ -107,6 +107,7 @@ STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in
 REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: they refused the last changes
 
 # News and search
+ENTRIES_COUNTED = Setting("entries-counted", DIGITS)  # the `seq` through which news have counted entries
 NEWS_LOOKED = Setting("news-looked", DIGITS)  # when news were last marked as seen
 NOTIFIED = Setting("notified:", CBOR)  # by screen: hashes of the inbox entries that it has notified of
 WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it

@@ -19,11 +19,13 @@ from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.saved_pages import SavedPage
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
 from pknd.formats.capture.exports.team_index import INDEX_NAME
 from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.syntax.html_markdown import quoted
 from pknd.library.contents.hidden_comments import insertions_of, own_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
@@ -40,7 +42,7 @@ from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
 from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.sources.web_pages import web_page_text
+from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
@@ -167,7 +169,7 @@ class MarkdownExport:
             links=others,
         )
         remarks = _remarks_text(db, files, one.item, view, now=self._env.now())
-        if (web_page := web_page_text(db, held.record)) is not None:
+        if (web_page := saved_page(db, held.record)) is not None:
             remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
         if unshown:
             remarks = f"{remarks or REMARKS_MARK}\n## Other versions\n\n{unshown}\n"
@@ -264,8 +266,11 @@ def _remarks_text(db: sqlite3.Connection, files: BlockFiles, item: Cid, view: Pe
     return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
 
 
-def _web_page_section(text: str) -> str:
+def _web_page_section(page: SavedPage) -> str:
     """Write the saved web page of a bookmark as a quotation."""
+    if page.is_markdown:
+        return f"\n## Saved page\n\n{quoted(page.text.replace(REMARKS_MARK.strip(), ''))}\n"
+    text = page.text
     return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
 
 

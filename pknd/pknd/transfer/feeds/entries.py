@@ -6,14 +6,17 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from urllib.parse import urlsplit
 
 from pkn_protocol.records import limits
+from pkn_protocol.records.feed_entries import EntryMark, entry_mark
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
+from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
@@ -29,6 +32,7 @@ from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,
     StoredFeed,
+    digest_of,
     entries_at,
     entries_of,
     note_listed,
@@ -36,7 +40,7 @@ from pknd.storage.store.sources.feeds import (
     put_entries,
     rename_entries,
 )
-from pknd.transfer.feeds.identity import digest_of, is_unchanged, keyed, listed_entries
+from pknd.transfer.feeds.identity import held_copy, is_unchanged, keyed, listed_entries
 
 _LEAST_BETWEEN_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
@@ -64,6 +68,7 @@ class Plan:
     known: tuple[StoredEntry, ...] = ()
     listed: frozenset[bytes] = frozenset()
     renamed: tuple[tuple[bytes, bytes], ...] = ()
+    enclosures: tuple[tuple[Cid, tuple[Enclosure, ...]], ...] = ()  # of known entries
 
     @property
     def new(self) -> int:
@@ -77,6 +82,8 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     elsewhere = entries_at(db, [digest_of(one.url) for one in facts.entries if one.url])
     write: list[PlannedEntry] = []
     known: list[StoredEntry] = []
+    enclosures = []
+    title = clipped(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
     listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
     for guid, (one, last) in listed.items():
         address, digest = one.address, one.digest
@@ -85,6 +92,12 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             known.append(
                 StoredEntry(feed.number, guid, address, digest, same.item, same.record, now, same.expires)
             )
+            continue
+        if last is None and (copy := held_copy(db, one)):
+            known.append(
+                StoredEntry(feed.number, guid, address, digest, copy.item_id, copy.id, now, copy.expires)
+            )
+            enclosures.append((copy.item_id, one.entry.enclosures))
             continue
         if last is not None and last.digest != digest and is_unchanged(db, one, last):
             digest = last.digest
@@ -96,15 +109,20 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             and _is_untouched(db, last)
             and (base := get(db, last.record))
         ):
+            state = state_of(db, last.item)
             draft = draft_next(
-                state_of(db, last.item), base.record, one.captured, replaced_with(db, [last.record])
+                state, base.record, one.captured, replaced_with(db, {last.record, *state.heads})
             )
             draft = replace(draft, expires=None if last.expires is None else stored.expires)
         else:
             continue
+        files = tuple((part.url, part.media_type, part.size) for part in one.entry.enclosures)
+        draft = replace(
+            draft.stating(feed=title), entry=EntryMark(feed.first_url, guid, address, digest, files)
+        )
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
-    return Plan(tuple(write), tuple(known), frozenset(listed), renamed)
+    return Plan(tuple(write), tuple(known), frozenset(listed), renamed, tuple(enclosures))
 
 
 def remember(
@@ -116,12 +134,9 @@ def remember(
         rename_entries(db, feed, plan.renamed)
         put_entries(db, [*plan.known, *_written(plan.write, made)])
         note_listed(db, feed, plan.listed, now=now)
-        for one, record in zip(plan.write, made, strict=True):
-            put_enclosures(
-                db,
-                record.record.item_id,
-                [StoredEnclosure(part.url, part.media_type, part.size) for part in one.enclosures],
-            )
+        written = ((new.record.item_id, one.enclosures) for one, new in zip(plan.write, made, strict=True))
+        for item, parts in (*plan.enclosures, *written):
+            put_enclosures(db, item, [StoredEnclosure(one.url, one.media_type, one.size) for one in parts])
 
     return work
 
@@ -159,7 +174,8 @@ def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int
 
 def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
     """Whether the current version is the feed's: neither retracted nor edited by the user."""
-    return [one.record.id for one in versions(db, last.item) if one.head] == [last.record]
+    heads = [one.record for one in versions(db, last.item) if one.head]
+    return bool(heads) and all(head.id == last.record or entry_mark(head) for head in heads)
 
 
 def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Captured:
@@ -193,7 +209,8 @@ def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Un
         state = state_of(db, entry.item)
         replaces = replaced_with(db, {held.record.id, *state.heads})
         captured = _captured_again(db, files, held, item)
-        return replace(draft_next(state, held.record, captured, replaces, has_new_text=False), expires=None)
+        draft = draft_next(state, held.record, captured, replaces, has_new_text=False)
+        return replace(draft, expires=None, entry=entry_mark(held.record))
     return None
 
 

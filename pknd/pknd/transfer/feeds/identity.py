@@ -11,17 +11,17 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import cache
-from hashlib import blake2b
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
 from pknd.library.sources.returned_items import has_content
-from pknd.storage.store.records.lookup import get
-from pknd.storage.store.sources.feeds import StoredEntry
+from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.settings import OWNER_SQL
+from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
-_DIGEST_BYTES = 16
 _DAY_MS = 86_400_000
 _TITLE_CHARS = 60
 """A record may have cut a title that is longer."""
@@ -109,6 +109,23 @@ def keyed(
     return found
 
 
+def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
+    """Find an item of this entry that no feed here knows. Earlier releases did not name its feed."""
+    rows = db.execute(
+        f"SELECT block FROM record WHERE url {'=' if one.captured.url else 'IS'} ? AND dated IS ?"  # noqa: S608
+        f" AND kind = 'bookmark' AND +author = {OWNER_SQL}"
+        " AND head AND audience = 'private' AND item NOT IN (SELECT item FROM feed_entry)"
+        " AND item NOT IN (SELECT twin FROM feed_twin)",
+        (one.captured.url, one.captured.dated),
+    )
+    for record in (decoded(block) for (block,) in rows.fetchall()):
+        if _has_title(body_of(record), one) and (
+            (record.expires and one.address) or has_content(record, one.captured)
+        ):
+            return record
+    return None
+
+
 def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:
     """Tell whether the item of an entry says all that the entry says."""
     held, new = get(db, last.record), one.captured
@@ -151,7 +168,3 @@ def _is_corrected(one: ListedEntry, last: StoredEntry, record: Record | None, *,
 def _has_title(item: Item, one: ListedEntry) -> bool:
     title = one.captured.title
     return item.title == title or (len(item.title) > _TITLE_CHARS and title.startswith(item.title[:-1]))
-
-
-def digest_of(text: str) -> bytes:
-    return blake2b(text.encode("utf-8", "replace"), digest_size=_DIGEST_BYTES).digest()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
@@ -24,6 +24,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.sources.feeds import (
     StoredEntry,
     StoredFeed,
@@ -35,6 +36,10 @@ from pknd.storage.store.sources.feeds import (
     put_entries,
     put_feed,
 )
+from pknd.storage.store.sources.shared_feeds import (
+    prefer_touched_twins,
+    touched_twins,
+)
 from pknd.transfer.feeds.entries import Plan, kept_on, needs_renewal, plan_entries, remember
 from pknd.transfer.feeds.schedule import after_failure, after_success, is_due
 
@@ -42,6 +47,7 @@ LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 """A daily podcast lists thousands of episodes."""
 _HOSTS_AT_ONCE = 4
 _LOOK_AGAIN_SECONDS = 60.0
+_CATCH_UP_SECONDS = 20.0
 _KEPT_AT_ONCE = 100
 
 
@@ -90,7 +96,7 @@ class Refresher:
     def _keep_ms(self) -> int:
         return round(self._config.config.feed_days * 86_400_000)
 
-    async def run(self) -> None:
+    async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
         """Look at each feed when it is due, as long as the daemon runs."""
         added = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
@@ -98,6 +104,9 @@ class Refresher:
             now = self._env.now()
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
+                if await self._env.store.read(shares_state):
+                    # Another device may have the new entries already.
+                    await caught_up(_CATCH_UP_SECONDS)
                 await self.look_at(due)
             await added.wait(_LOOK_AGAIN_SECONDS)
 
@@ -227,6 +236,8 @@ class Refresher:
     async def _keep_marked(self) -> None:
         """Keep entries for good that the user has tagged, rated, commented on or shared."""
         store, me = self._env.store, self._env.keys.author
+        if await store.read(touched_twins):
+            await store.write(prefer_touched_twins)
         marked = await store.read(lambda db: marked_entries(db, me, most=_KEPT_AT_ONCE))
         for entry in marked:
             await self._keep(entry)

@@ -14,6 +14,9 @@ from pkn_protocol.control.feeds import (
     AddFeedRequest,
     Download,
     DownloadRequest,
+    Entries,
+    Entry,
+    EntryFilter,
     Feed,
     FeedList,
     FeedProblem,
@@ -21,11 +24,12 @@ from pkn_protocol.control.feeds import (
     RefreshedFeeds,
     RefreshFeedsRequest,
     RemovedFeed,
+    SeenEntries,
 )
 from pkn_protocol.control.items import RetractOptions
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import Progress
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
@@ -35,17 +39,24 @@ from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.deleting.service import Deleting
+from pknd.library.news.service import NewsFeed
 from pknd.storage.environment import Environment
+from pknd.storage.store.news.unread import mark_items_seen
+from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
-    add_feed,
     all_feeds,
+    enclosures_of,
     entry_counts,
+    entry_rows,
     feed_at,
     feed_numbered,
     forget_lost_enclosures,
     removable_entries,
     remove_feed,
+)
+from pknd.storage.store.sources.shared_feeds import (
+    follow_feed,
 )
 from pknd.transfer.feeds.enclosures import Enclosures
 from pknd.transfer.feeds.opml import opml_of
@@ -66,7 +77,9 @@ class FeedService:
         reader: FeedReader,
         deleting: Deleting,
         enclosures: Enclosures,
+        news: NewsFeed,
     ) -> None:
+        self._news = news
         self._env = env
         self._refresher = refresher
         self._reader = reader
@@ -104,17 +117,45 @@ class FeedService:
         feed, is_new = await self._env.store.write(lambda db: _added(db, feed))
         if not is_new:
             return AddedFeeds((), (await self._told(feed),))
-        plan = await self._refresher.take(feed, facts)
-        return AddedFeeds((await self._told(feed),), entries=plan.new + len(plan.known))
+        await self._refresher.take(feed, facts)
+        told = await self._told(feed)
+        return AddedFeeds((told,), entries=told.entries)
 
     async def feeds(self) -> Feeds:
         """List the feeds by title."""
+        await self._news.caught_up()
 
         def work(db: sqlite3.Connection) -> Feeds:
             counts = entry_counts(db)
-            return Feeds(tuple(self._shape(one, counts.get(one.number, 0)) for one in all_feeds(db)))
+            return Feeds(tuple(self._shape(one, counts) for one in all_feeds(db)))
 
         return await self._env.store.read(work)
+
+    async def entries(self, wanted: EntryFilter) -> Entries:
+        await self._news.caught_up()
+        summary = self._news.summary_reader()
+
+        def work(db: sqlite3.Connection) -> Entries:
+            rows = [row for row in self._rows(db, wanted.feed) if row[2] or not wanted.unread]
+            shown = (
+                Entry(summary(db, held), bool(is_unread), len(enclosures_of(db, item)))
+                for row, item, is_unread in rows[wanted.offset : wanted.offset + wanted.limit]
+                if (held := get_row(db, row))
+            )
+            return Entries(tuple(shown), len(rows), sum(is_unread for _, _, is_unread in rows))
+
+        return await self._env.store.read(work)
+
+    async def mark_seen(self, request: SeenEntries) -> Feeds:
+        rows, named = await self._env.store.read(lambda db: self._rows(db, request.feed)), request.items
+        items = [
+            item for _, item, is_unread in rows if is_unread and (named is None or cid_text(item) in named)
+        ]
+        await self._env.store.write(lambda db: mark_items_seen(db, items, now=self._env.now()))
+        return await self.feeds()
+
+    def _rows(self, db: sqlite3.Connection, feed: str | None) -> list[tuple[int, Cid, bool]]:
+        return entry_rows(db, _found(db, feed).number if feed else None, now=self._env.now())
 
     async def remove(self, ref: str, *, entries: bool) -> RemovedFeed:
         """Stop following a feed. `entries`: retract its entries as well, but for those that the user has
@@ -228,8 +269,8 @@ class FeedService:
         written = await self._env.store.write(work)
         counts = await self._env.store.read(entry_counts)
         return AddedFeeds(
-            tuple(self._shape(feed, 0) for feed, is_new in written if is_new),
-            tuple(self._shape(feed, counts.get(feed.number, 0)) for feed, is_new in written if not is_new),
+            tuple(self._shape(feed, counts) for feed, is_new in written if is_new),
+            tuple(self._shape(feed, counts) for feed, is_new in written if not is_new),
             tuple(refused),
         )
 
@@ -251,10 +292,12 @@ class FeedService:
         return found
 
     async def _told(self, feed: StoredFeed) -> Feed:
+        await self._news.caught_up()
         counts = await self._env.store.read(entry_counts)
-        return self._shape(feed, counts.get(feed.number, 0))
+        return self._shape(feed, counts)
 
-    def _shape(self, feed: StoredFeed, entries: int) -> Feed:
+    def _shape(self, feed: StoredFeed, counts: dict[int, tuple[int, int]]) -> Feed:
+        entries, unread = counts.get(feed.number, (0, 0))
         return Feed(
             number=feed.number,
             url=feed.url,
@@ -263,6 +306,7 @@ class FeedService:
             tags=feed.tags,
             every=feed.every or self._refresher.every,
             entries=entries,
+            unread=unread,
             added=feed.added,
             looked=feed.looked,
             next=feed.due,
@@ -282,7 +326,7 @@ def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
         return known, False
     if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MOST_FEEDS:
         raise DomainError(ErrorCode.TOO_MANY, f"you follow {MOST_FEEDS:,} feeds, the maximum", "remove one")
-    return replace(feed, number=add_feed(db, feed)), True
+    return follow_feed(db, feed), True
 
 
 def _found(db: sqlite3.Connection, ref: str) -> StoredFeed:

@@ -11,6 +11,8 @@ import pytest
 from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
+from pknd.daemon import Daemon
+from pknd.storage.store.records.lookup import of_kind
 from tests.support.authoring import PAGE, finds, friends, hits, keep, reaches, seen
 from tests.support.inside import Inside
 from tests.support.media_files import pdf
@@ -19,6 +21,14 @@ from tests.support.site import redirect, serving, told
 pytestmark = pytest.mark.slow
 
 TITLE = "Tides & moons"
+
+
+async def stored_page(daemon: Daemon) -> bytes:
+    """Return the beginning of a saved page as it is stored."""
+    held = await daemon.storage.env.store.read(lambda db: list(of_kind(db, "hidden")))
+    data = held[-1].record.extra["data"]
+    assert isinstance(data, bytes)
+    return data[:40]
 
 
 def holds(home: Path, words: bytes) -> bool:
@@ -46,7 +56,10 @@ async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(
         for one in (ann, ben):
             await finds(one, "syzygy", "Floods")
         assert not ben.social.people.view.doubted
-    assert holds(tmp_path / "ann", b"syzygy") and not holds(tmp_path / "ben", b"syzygy")
+        assert (await seen(ben, kept.item)).page_text is None
+        page = await stored_page(ann)
+    assert holds(tmp_path / "ann", page) and not holds(tmp_path / "ben", page)
+    assert not holds(tmp_path / "ben", b"syzygy")
 
 
 async def test_the_words_count_only_within_the_horizon(tmp_path: Path) -> None:
@@ -78,12 +91,13 @@ async def test_a_page_is_saved_later_changes_vanishes_and_is_retracted(tmp_path:
         assert warning.endswith('"404 Not Found"; check the address')
         await finds(ann, "perigee tag:sea", TITLE)
         await finds(ann, "syzygy")
+        page = await stored_page(ann)
         await ann.library.items.retract(first.item)
 
         await ann.library.items.publish(PublishRequest(url=site.url("/shared"), audience="public"))
         unasked = await keep(ann, site.url("/shared"))
         assert unasked.unchanged and "left out" in unasked.warnings[0]
-    assert not holds(tmp_path / "ann", b"perigee")
+    assert not holds(tmp_path / "ann", b"perigee") and not holds(tmp_path / "ann", page)
 
 
 async def test_odd_and_hostile_pages_still_give_a_bookmark(tmp_path: Path) -> None:
@@ -143,3 +157,21 @@ async def test_an_address_of_several_people_shows_once(tmp_path: Path) -> None:
         assert (await ben.library.items.bookmarks(BookmarkFilter(tags=("sea",)))).bookmarks == (knots,)
         assert len(await hits(ann, "knots")) == 1
         assert len(await hits(ben, "later")) == 2
+
+
+async def test_an_article_keeps_its_structure_and_not_what_surrounds_it(tmp_path: Path) -> None:
+    prose = "".join(f"<p>On day {n} the water stood above the mark at the pier.</p>" for n in range(9))
+    parts = {
+        "<h2>Neaps</h2>": "## Neaps",
+        '<ul><li><a href="https://sea.example/">Sea</a></li></ul>': "- [Sea](https://sea.example/)",
+        "<pre>if x:\n  y</pre>": "```\nif x:\n  y\n```",
+        "<table><tr><th>Day<th>Height<tr><td>1<td>7</table>": "| 1 | 7 |",
+        '<p><img src="https://sea.example/a.png" alt="Pier">': "\n[Pier](https://sea.example/a.png)",
+    }
+    page = f"<nav>Shop</nav><article>{''.join(parts)}{prose}<div class=share>Shop</div></article>"
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/t"] = told(page.encode())
+        item = await seen(ann, (await keep(ann, site.url("/t"))).id)
+    text = item.page_markdown or ""
+    assert [part for part in (*parts.values(), "Shop") if part not in text] == ["Shop"]
+    assert "---" not in item.excerpt and "](" not in (item.page_text or "")

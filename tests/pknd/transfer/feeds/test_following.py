@@ -68,7 +68,7 @@ async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Sit
         # The same address is the same feed.
         assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))).known == (feed,)
 
-        [line] = (await daemon.library.news.news(limit=10, bundled=True)).lines
+        [line] = (await daemon.library.news.news(limit=1, bundled=True)).lines
         assert (line.feed, line.count, line.item.title) == ("Wind", 3, "Entry 3")
         assert (line.item.audience, line.item.tags) == ("private", ("sea",))
         asked = QueryRequest("petrel", scope=Scope.LOCAL)

@@ -30,10 +30,15 @@ class Speaker:
     note: str = ""
     has_left: bool = False
     is_trusted: bool = False
+    is_feed: bool = False
 
     @property
     def own(self) -> bool:
-        return self.far == 0
+        return self.far == 0 and not self.is_feed
+
+    @property
+    def address(self) -> str:
+        return "/entries" if self.is_feed else f"/people/{self.id}"
 
 
 def speaker(

@@ -52,6 +52,8 @@ def routes() -> list[web.RouteDef]:
 async def editable(face: Face, ref: str) -> ItemDetail:
     """Fetch an item with its whole text, as its editor needs it."""
     item = await face.library.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
+    if item.kind == "bookmark" and not item.size:
+        item = replace(item, text="", text_state=TextState.WHOLE)
     if item.text is None or item.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
     if item.editing == NOT_AT_ALL:

@@ -14,14 +14,20 @@ from aiohttp import web
 
 from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.feeds import AddFeedRequest, DownloadRequest, RefreshFeedsRequest
+from pkn_protocol.control.feeds import (
+    AddFeedRequest,
+    DownloadRequest,
+    EntryFilter,
+    RefreshFeedsRequest,
+    SeenEntries,
+)
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.usual_readers import usual_readers
 from pknd.faces.web.editors.draft_forms import typed_tags
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, Face, field, go_to, number
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]
@@ -39,6 +45,8 @@ def routes() -> list[web.RouteDef]:
         web.post("/bookmarks", _form(_bookmarks, keep=_keep)),
         web.get("/feeds", _feeds),
         web.post("/feeds", _form(_feeds, add=_add_feed, refresh=_refresh, remove=_remove_feed)),
+        web.get("/entries", _entries),
+        web.post("/entries", _mark_entries),
         web.get("/feeds.opml", _opml),
         web.post("/items/{item}/download", _download),
         web.get("/folders", _folders),
@@ -77,7 +85,7 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
     if "url" in query and request.method == "GET":
         # Any site can fill this in. As a quotation its words cannot name readers by front matter.
         note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
-        told["typed"] = {"url": query["url"], "title": query.get("title", ""), "note": note}
+        told["typed"] = {name: query.get(name, "") for name in ("url", "title", "replace")} | {"note": note}
     found = await face.library.items.bookmarks(wanted)
     return face.render(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
 
@@ -90,6 +98,7 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
         text=field(fields, "note").strip() or None,
         tags=typed_tags(field(fields, "tags")),
         audience=field(fields, "to") or None,
+        replace_page=bool(field(fields, "replace")),
         fetch=not field(fields, "offline"),
         widen=bool(field(fields, "widen")),
     )
@@ -99,6 +108,22 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
 async def _feeds(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
     return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.feeds()).feeds, **told)
+
+
+async def _entries(request: web.Request) -> web.Response:
+    face, query = request.app[FACE], request.query
+    wanted = EntryFilter(query.get("feed") or None, bool(query.get("unread")), _LISTED, number(query, "from"))
+    found, feeds = await face.transfer.feeds.entries(wanted), (await face.transfer.feeds.feeds()).feeds
+    feed = next((one for one in feeds if str(one.number) == wanted.feed), None)
+    return face.render(request, "entries.html", found=found, wanted=wanted, feed=feed)
+
+
+async def _mark_entries(request: web.Request) -> web.Response:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    items = None if field(fields, "all") else tuple(field(fields, "items").split())
+    await face.transfer.feeds.mark_seen(SeenEntries(request.query.get("feed"), items))
+    return go_to(request.path_qs)
 
 
 async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:

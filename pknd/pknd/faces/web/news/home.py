@@ -88,7 +88,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     upto = field(fields, "upto")
     if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.library.news.seen(int(upto))
+    await face.library.news.seen(int(upto), entries=field(fields, "entries").split())
     return go_to("/inbox" if "inbox" in fields else "/")
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Hashable
+from dataclasses import replace
 from hashlib import blake2b
 
 from markupsafe import Markup
@@ -25,6 +26,7 @@ from pknd.formats.html.compared import compared, with_wordings_compared
 from pknd.formats.html.outline import contents
 from pknd.formats.html.renderer import Makeshift, program_stamp
 from pknd.formats.html.tasks import with_buttons
+from pknd.formats.html.texts import cleaned
 from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.links.resolved import Links
@@ -89,6 +91,14 @@ async def formatted(
             await items.renderings.keep(digest or _digest(inputs), known, item, notes, quoted)
     size = len(written) + len(known.html) + _LINK_CHARS * (len(item.linked) + len(item.targets))
     return _as_markup(slot.keep(known, size))
+
+
+async def formatted_web_page(face: Face, item: ItemDetail) -> Markup | None:
+    """Render a bookmark's saved article. Its links can name no item."""
+    if item.page_markdown is None:
+        return None
+    markup = await markup_of(face, replace(item, text=item.page_markdown), "text/markdown")
+    return await asyncio.to_thread(cleaned, markup, lambda _: None)
 
 
 def _as_markup(clean: Rendering) -> Formatted:

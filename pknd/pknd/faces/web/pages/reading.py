@@ -21,7 +21,7 @@ from pknd.faces.web.news.inbox import read_entries
 from pknd.faces.web.news.watching import page_bell
 from pknd.faces.web.pages import documents
 from pknd.faces.web.pages.differences import suggested_places
-from pknd.faces.web.pages.formatted import formatted
+from pknd.faces.web.pages.formatted import formatted, formatted_web_page
 from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
@@ -89,6 +89,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         by=by,
         document=document,
         text=text.html,
+        web_page=await formatted_web_page(face, detail),
         contents=text.contents,
         has_changed=has_changed and detail.versions > 1 and not (by.own or detail.moved_to),
         readers=await face.readers(detail, near),

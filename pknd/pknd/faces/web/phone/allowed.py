@@ -10,6 +10,7 @@ import re
 from urllib.parse import urlsplit
 
 _READ = (
+    "/entries",
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/folder/progress", "/recent", "/trash"),
@@ -31,7 +32,7 @@ _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),
-    *("/preview", "/folder/restore", "/news/seen", "/searches", "/searches/{name}/remove"),
+    *("/preview", "/folder/restore", "/news/seen", "/entries", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )

@@ -81,10 +81,13 @@ class _Wanted:
     """A circle with its sections, or another audience."""
     folder: str | None
     explains: bool
+    dated_from: str | None
+    dated_until: str | None
 
     @property
     def is_narrowed(self) -> bool:
-        return any((self.by, self.tag, self.kind, self.since, self.team, self.folder, self.unanswered))
+        times = (self.since, self.dated_from, self.dated_until)
+        return any((self.by, self.tag, self.kind, *times, self.team, self.folder, self.unanswered))
 
     def address(self, **changes: str | None) -> str:
         """The address of the same search with something changed; None leaves a part out."""
@@ -96,6 +99,8 @@ class _Wanted:
             "tag": self.tag,
             "kind": self.kind,
             "since": self.since,
+            "from": self.dated_from,
+            "until": self.dated_until,
             "only": "here" if self.only else None,
             "scope": "everyone" if self.everyone else None,
             "unanswered": "1" if self.unanswered else None,
@@ -131,6 +136,8 @@ def _wanted(query: Mapping[str, str]) -> _Wanted:
         query.get("team") or None,
         query.get("folder") or None,
         bool(query.get("why")),
+        query.get("from") or None,
+        query.get("until") or None,
     )
 
 
@@ -159,6 +166,8 @@ async def _search(request: web.Request) -> web.StreamResponse:
             author=wanted.by,
             kind=kind,
             since=since,
+            dated_from=wanted.dated_from,
+            dated_until=wanted.dated_until,
             limit=_LIVE_HITS if is_live else wanted.limit,
             scope=Scope.LOCAL if is_live or is_asking else scope,
             explain=wanted.explains,
@@ -182,6 +191,8 @@ async def _search(request: web.Request) -> web.StreamResponse:
                 author=wanted.by,
                 kind=kind,
                 since=since,
+                dated_from=wanted.dated_from,
+                dated_until=wanted.dated_until,
                 limit=_LISTED,
                 cursor=request.query.get("after") or None,
                 unanswered=wanted.unanswered,
@@ -218,7 +229,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         longer=2 * wait_ms // 1000,
         waiting=lambda how: str(request.rel_url.update_query(wait=how)),
         cursor=None if listed is None else listed.cursor,
-        by_whom=_shares(one.author for one in found),
+        by_whom=_shares(one.author for one in found if not one.feed),
         about=_shares(tag for one in found for tag in one.tags),
         by=near.me if wanted.by == "me" else near[wanted.by or ""],
     )

@@ -72,6 +72,10 @@ def _bookmarks(source: str) -> Iterator[Bookmark]:
                 # Pocket has what was not read yet under a heading.
                 is_unread = _plain(text) == "Unread"
             case "h3":
+                # A description that follows is the folder's.
+                if one is not None:
+                    yield one
+                one = None
                 folder = _folder(_attributes(tag[3]), _plain(text))
             case "dl":
                 folders.append(folder)

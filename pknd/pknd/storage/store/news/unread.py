@@ -22,16 +22,17 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
-from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals
+from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals, last_arrival
 from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
-from pknd.storage.store.rows import insert_found, select_in
-from pknd.storage.store.settings import NEWS_LOOKED
+from pknd.storage.store.rows import insert_found, parts, select_in
+from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_LOOKED
 
 MOST_NEWS = 10_000
 """Most unseen news kept. The oldest are dropped: watched changes late, and other personal ones last."""
 MOST_SEEN = 1_000
 """Personal news in the history, and as many others."""
+_AT_ONCE = 500
 _LATEST_VERSIONS = 20
 """So many versions of an item keep their entries, since a join or a removal can show them again."""
 _WATCHED = "watched"
@@ -333,9 +334,9 @@ def has_news(db: sqlite3.Connection, item: Cid, *, now: int) -> bool:
     return db.execute(found, (item, now + MOST_AHEAD_MS)).fetchone() is not None
 
 
-def mark_item_seen(db: sqlite3.Connection, item: Cid, *, now: int) -> None:
-    """Mark the news about one item as seen."""
-    _move_to_history(db, "about = ?", [item], now)
+def mark_items_seen(db: sqlite3.Connection, items: Sequence[Cid], *, now: int) -> None:
+    for part in parts(items, _AT_ONCE):
+        _move_to_history(db, f"about IN ({', '.join('?' * len(part))})", part, now)
 
 
 def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object], now: int) -> None:
@@ -357,9 +358,29 @@ def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object
     _forget_matches(db)
 
 
-def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | None = None) -> None:
-    """Mark news through `upto` as seen, except hidden ones dated in the future."""
-    _move_to_history(db, f"seq <= ? AND {_FOR}", [upto, audience], now)
+def mark_seen(
+    db: sqlite3.Connection,
+    *,
+    upto: int,
+    now: int,
+    audience: str | None = None,
+    entries: Sequence[Cid] | None = None,
+) -> None:
+    """Mark news through `upto` as seen, except hidden ones dated in the future.
+
+    If `entries` are given, the other entries of feeds were only counted. They stay unread.
+    """
+    counted = ENTRIES_COUNTED.get(db) or 0
+    if entries is not None and audience in (None, "private"):
+        ENTRIES_COUNTED.put(db, counted := max(counted, min(upto, last_arrival(db))))
+        mark_items_seen(db, entries, now=now)
+        db.execute(
+            "DELETE FROM watch_match WHERE record IN"
+            " (SELECT record FROM news WHERE reason = 'feed' AND seq <= ?)",
+            (counted,),
+        )
+    which = f"seq <= ? AND (reason IS NOT 'feed' OR seq > ?) AND {_FOR}"
+    _move_to_history(db, which, [upto, counted, audience], now)
     if audience is None:
         NEWS_LOOKED.put(db, now)
 

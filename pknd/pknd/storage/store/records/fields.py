@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records import copies, hidden, places
+from pkn_protocol.records.feed_entries import entry_mark
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.storage.store.rows import insert_rows
@@ -37,6 +38,9 @@ class Fields(NamedTuple):
     is_join: bool = False
     is_notice: bool = False
     sets_trash: bool = False
+    dated: int | None = None
+    has_feed: bool = False
+    feed_url: str | None = None
 
 
 FIELD_COLUMNS = ", ".join(Fields._fields)
@@ -56,6 +60,9 @@ def fields_of(record: Record) -> Fields:
             has_page_sketch=body.page_sketch is not None,
             is_derived=body.derived_from is not None,
             is_join=body.joined,
+            dated=record.dated,
+            has_feed=body.feed is not None and record.audience == "private",
+            feed_url=mark.feed if (mark := entry_mark(record)) else None,
             is_notice=is_notice(record),
         )
     if isinstance(body, Comment):

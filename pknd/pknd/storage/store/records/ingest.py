@@ -12,6 +12,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import (
     ABOUT_KINDS,
@@ -51,6 +52,7 @@ from pknd.storage.store.records.versions import (
     refresh_stale,
 )
 from pknd.storage.store.records.void_records import apply_device_retraction
+from pknd.storage.store.sources.web_pages import note_page_part
 
 
 def ingest(
@@ -175,6 +177,8 @@ def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outc
         add_placement(db, record, near)
     elif record.kind == PLACE:
         add_folder_setting(db, rowid, record)
+    elif record.kind == HIDDEN:
+        note_page_part(db, record)
     elif record.kind == RELAYED:
         _take_relayed(db, row, near)
     elif record.kind in ABOUT_KINDS:

@@ -23,6 +23,9 @@ from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, add_version, refresh_item
 from pknd.storage.store.rows import insert_rows, select_in
+from pknd.storage.store.sources.shared_feeds import (
+    take_entry,
+)
 
 _RECORD = (
     "INSERT INTO record (rowid, id, author, time, kind, scope, period, wire, inner, item, audience, expires,"
@@ -90,6 +93,8 @@ def index_versions(db: sqlite3.Connection, rows: Sequence[Row], near: Collection
             db, [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in new]
         )
     for row in rows:
+        if not row.complete:
+            take_entry(db, row.record)
         if row.record.item is not None:
             add_version(db, row.record.id, near, row.text)
         elif not row.head:

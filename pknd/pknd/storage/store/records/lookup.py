@@ -21,10 +21,13 @@ MOST_OF_SHORT = 4
 """Most records returned for one author's short id. Collisions are deliberate."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 NO_FEED_ENTRY = (
-    "record.item NOT IN (SELECT item FROM feed_entry)"
+    "NOT record.has_feed AND record.item NOT IN (SELECT item FROM feed_entry)"
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
 )
-"""SQL that excludes feed entries. Without their feed, their expiry identifies them."""
+"""SQL that excludes feed entries. Those of earlier releases are known by their feed or their expiry."""
+OWN_DATE = "coalesce(record.dated, record.time)"
+_OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
+"""A date without a time is stored as midnight in UTC, and is the same day everywhere."""
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
 """SQL that excludes the heads of pictures and files that belong to a note."""
 VISIBLE = (
@@ -225,6 +228,8 @@ class Filter:
     sections: tuple[str, ...] = ()
     strangers: tuple[AuthorId, ...] = ()
     passers_by: bool = False
+    dated_from: str | None = None
+    dated_until: str | None = None
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -235,6 +240,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         # An own item may have been written while the clock was ahead.
         f"(record.time <= ? OR record.author = {OWNER_SQL})",
         _NOT_CARRIED,
+        "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))",
     ]
     values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
     if wanted.author is not None:
@@ -256,6 +262,10 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     if wanted.since is not None:
         clauses.append("record.time >= ?")
         values.append(wanted.since)
+    for sign, limit in ((">=", wanted.dated_from), ("<=", wanted.dated_until)):
+        if limit is not None:
+            clauses.append(f"substr({_OWN_DAY}, 1, {len(limit)}) {sign} ?")
+            values.append(limit)
     if wanted.audience == "public":
         clauses.append("record.scope = x''")
     elif wanted.audience == "sealed":

@@ -38,6 +38,7 @@ class Entry(NamedTuple):
     audience: str | None
     is_front: bool
     rank: str | None = None
+    dated: int | None = None
 
     @property
     def key(self) -> Cid:
@@ -163,13 +164,13 @@ class TreeReader:
     def _entries(self, folder: str, side: str, limit: int) -> list[Entry]:
         """Read the possible front pages, each marked as one, or the items after them."""
         rows = self._db.execute(
-            f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
+            f"SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM {self._rows}"
             f" AND folder = ? AND position {side} ? ORDER BY position, item_state.item LIMIT ?",
             (*self._values, folder_key(folder), AFTER_FRONTS, limit),
         )
         return [
-            Entry._make((*row, rank == FRONT_RANK or position.startswith(FRONT), rank or None))
-            for *row, position in rows
+            Entry._make((*row, rank == FRONT_RANK or position.startswith(FRONT), rank or None, dated))
+            for *row, position, dated in rows
             for rank in [position.partition(RANKED)[2].partition(" ")[0]]
         ]
 

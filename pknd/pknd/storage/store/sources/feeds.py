@@ -5,17 +5,29 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
+from hashlib import blake2b
 from typing import Any
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses
 from pknd.storage.store.rows import parts, select_in
+from pknd.storage.store.settings import OWNER_SQL
 
 _FEED = (
     "number, url, title, site, tags, every, etag, modified, added, looked, due, not_before, failures, problem"
+    ", first_url"
 )
 _ENTRY = "feed, guid, address, digest, item, record, written, expires, listed"
 _AT_ONCE = 500
+IS_TOUCHED = (
+    "EXISTS (SELECT 1 FROM record WHERE item = {}"  # noqa: S608
+    f" AND +author = {OWNER_SQL} AND (+kind <> 'bookmark' OR expires IS NULL))"
+)
+"""SQL for an entry that the user has edited, remarked on or deleted."""
+_IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
 @value_class
@@ -36,6 +48,7 @@ class StoredFeed:
     not_before: int = 0
     failures: int = 0
     problem: str | None = None
+    first_url: str = ""
 
 
 @value_class
@@ -60,6 +73,10 @@ class StoredEnclosure:
     url: str
     media_type: str
     size: int
+
+
+def digest_of(text: str) -> bytes:
+    return blake2b(text.encode("utf-8", "replace"), digest_size=16).digest()
 
 
 def all_feeds(db: sqlite3.Connection) -> list[StoredFeed]:
@@ -138,7 +155,9 @@ def removable_entries(db: sqlite3.Connection, feed: int, me: AuthorId) -> list[C
         " AND kind IN ('comment', 'rating', 'tagging', 'share'))",
         (feed, me),
     )
-    return [Cid(item) for (item,) in rows]
+    items = [Cid(item) for (item,) in rows]
+    twins = f"SELECT twin FROM feed_twin WHERE NOT {IS_TOUCHED.format('twin')} AND kept = ?"  # noqa: S608
+    return items + [Cid(twin) for item in items for (twin,) in db.execute(twins, (item,))]
 
 
 def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
@@ -146,7 +165,7 @@ def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
     for one in entries:
         db.execute(
             f"INSERT OR REPLACE INTO feed_entry ({_ENTRY}) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"  # noqa: S608
-            " WHERE EXISTS (SELECT 1 FROM feed WHERE number = ?1)",
+            " WHERE EXISTS (SELECT 1 FROM feed WHERE number = ?1) AND ?5 NOT IN (SELECT twin FROM feed_twin)",
             (
                 one.feed,
                 one.guid,
@@ -178,13 +197,25 @@ def note_listed(db: sqlite3.Connection, feed: int, listed: Collection[bytes], *,
     db.execute("DELETE FROM feed_entry WHERE feed = ? AND NOT listed AND expires <= ?", (feed, now))
 
 
-def entry_counts(db: sqlite3.Connection) -> dict[int, int]:
-    """Count each feed's held entries."""
+def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
+    """Count each feed's held entries, and the unread ones."""
     rows = db.execute(
-        "SELECT feed, count(*) FROM feed_entry"
-        " WHERE EXISTS (SELECT 1 FROM record WHERE item = feed_entry.item) GROUP BY feed"
+        f"SELECT feed, count(*), sum({_IS_UNREAD}) FROM feed_entry AS record"  # noqa: S608
+        " WHERE EXISTS (SELECT 1 FROM item_state WHERE item = record.item AND live) GROUP BY feed"
     )
-    return dict(rows.fetchall())
+    return {feed: (held, unread) for feed, held, unread in rows}
+
+
+def entry_rows(db: sqlite3.Connection, feed: int | None, *, now: int) -> list[tuple[int, Cid, bool]]:
+    """List the entries of one feed or all, newest first: the row, the item, and whether it is unread."""
+    clause, values = filter_clauses(Filter(now=now, once=True))
+    return db.execute(
+        f"SELECT record.rowid, record.item, {_IS_UNREAD} FROM"  # noqa: S608
+        " (SELECT DISTINCT item FROM feed_entry WHERE coalesce(feed = ?, 1)) AS entry"
+        f" CROSS JOIN record ON record.item = entry.item WHERE {clause}"
+        f" ORDER BY min({OWN_DATE}, record.time) DESC, record.rowid DESC",
+        (feed, *values),
+    ).fetchall()
 
 
 def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
@@ -195,6 +226,14 @@ def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
         (item,),
     ).fetchone()
     return None if row is None else (int(row[0]), str(row[1]))
+
+
+def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
+    """Name the feed of an entry; None for other items."""
+    if record.audience != "private" or record.kind != "bookmark":
+        return None
+    row = feed_of(db, record.item_id)
+    return (row[1] if row else "") or body_of(record).feed or ("a feed" if row or record.expires else None)
 
 
 def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:
@@ -219,7 +258,8 @@ def enclosures_of(db: sqlite3.Connection, item: Cid) -> list[StoredEnclosure]:
 
 
 def forget_lost_enclosures(db: sqlite3.Connection) -> None:
-    """Forget the enclosures of items that are no longer here."""
+    """Forget the enclosures and twins that are no longer here."""
+    db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
     db.execute(
         "DELETE FROM enclosure WHERE NOT EXISTS (SELECT 1 FROM record WHERE record.item = enclosure.item)"
     )

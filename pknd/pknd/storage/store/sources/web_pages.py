@@ -1,29 +1,66 @@
-"""Readable texts of the web pages behind own bookmarks. They never leave this machine."""
+"""Readable texts of the web pages behind own bookmarks. Only the user's devices get them."""
 
 from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.caches import word_cache
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.saved_pages import PAGE, SavedPage, read_page
 from pkn_protocol.search.bookmarks import has_page, page_words
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
+from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.storage.store.index.doubted_authors import is_doubted
+from pknd.storage.store.records.hidden import hidden_records
+from pknd.storage.store.records.lookup import decoded, versions
+from pknd.storage.store.settings import OWNER
+
+_PLAIN_CHARS = 256 * 1024
+"""Limit on the searched text of a web page: some 40,000 words, indexed in tens of milliseconds."""
 
 
-def put_web_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
-    db.execute("INSERT OR REPLACE INTO web_page (item, text) VALUES (?, ?)", (item, text))
+def saved_page(db: sqlite3.Connection, record: Record) -> SavedPage | None:
+    """Read the web page that a version of a bookmark has saved."""
+    if not has_page(record):
+        return None
+    if page := page_of_version(db, record):
+        return page
+    # A colleague, or a device that lacks the text, repeats only its sketch.
+    for held in versions(db, record.item_id):
+        is_alike = body_of(held.record).page_sketch == body_of(record).page_sketch
+        if is_alike and (page := page_of_version(db, held.record)):
+            return page
+    row = db.execute("SELECT text FROM web_page WHERE item = ?", (record.item_id,)).fetchone()
+    return None if row is None else SavedPage(row[0])
+
+
+def page_of_version(db: sqlite3.Connection, record: Record) -> SavedPage | None:
+    return read_page(held.record.extra for held in hidden_records(db, record.item_id, record.id))
+
+
+@word_cache(maxsize=16)
+def plain_text(page: SavedPage) -> str:
+    return (plain_prose(page.text) if page.is_markdown else page.text)[:_PLAIN_CHARS]
 
 
 def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
-    """Read the text of a bookmark's web page, if this machine fetched it."""
-    if not has_page(record):
-        return None
-    row = db.execute("SELECT text FROM web_page WHERE item = ?", (record.item_id,)).fetchone()
-    return None if row is None else str(row[0])
+    """Read a saved web page without its markup."""
+    return None if (page := saved_page(db, record)) is None else plain_text(page)
+
+
+def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int:
+    """Count the bookmarks whose web page a device has saved, and this one lacks."""
+    rows = db.execute(
+        "SELECT block FROM record WHERE head AND item IN (SELECT item FROM record"
+        " WHERE kind = 'bookmark' AND author = ? AND signer = ? AND has_page_sketch)",
+        (me, device),
+    )
+    heads = (decoded(block) for (block,) in rows.fetchall())
+    return len({head.item_id for head in heads if has_page(head) and saved_page(db, head) is None})
 
 
 def counted_web_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
@@ -41,10 +78,19 @@ def counted_web_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
 def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
     """Let the background reader index the bookmarks of authors who entered or left the horizon."""
     for author in authors:
-        rows = db.execute(
-            "SELECT doc FROM record JOIN document ON doc = record.rowid"
-            " WHERE kind = 'bookmark' AND author = ? AND has_page_sketch",
-            (author,),
-        ).fetchall()
-        db.executemany("DELETE FROM whole_document WHERE doc = ?", rows)
-        db.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", rows)
+        _reindex(db, "kind = 'bookmark' AND author = ?", author)
+
+
+def note_page_part(db: sqlite3.Connection, hidden: Record) -> None:
+    """Index a bookmark again whose text arrives after it."""
+    if PAGE in hidden.extra and hidden.author == OWNER.get(db):
+        _reindex(db, "item = ?", hidden.item_id)
+
+
+def _reindex(db: sqlite3.Connection, condition: str, value: bytes) -> None:
+    query = (
+        f"SELECT doc FROM record JOIN document ON doc = record.rowid WHERE {condition} AND has_page_sketch"  # noqa: S608
+    )
+    rows = db.execute(query, (value,)).fetchall()
+    db.executemany("DELETE FROM whole_document WHERE doc = ?", rows)
+    db.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", rows)

@@ -1,0 +1,16 @@
+"""The dates by which lists and queries are limited."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.moments import period_of
+from pknd.base.errors import DomainError
+
+
+def checked_period(text: str | None, now: int) -> str | None:
+    try:
+        return period_of(text, datetime.fromtimestamp(now / 1000).astimezone()) if text else None
+    except ValueError as error:
+        raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error

@@ -1,0 +1,106 @@
+"""Feeds and entries that come from the user's other devices (SPEC, Devices, Feeds).
+
+Two devices that are apart each make an item of one entry. Each then shows the one that it had first, and the
+twin expires unseen. Deleting it could destroy a comment that is still on its way.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.model import Record
+from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.settings import OWNER
+from pknd.storage.store.sources.feeds import (
+    IS_TOUCHED,
+    StoredEnclosure,
+    StoredEntry,
+    StoredFeed,
+    add_feed,
+    digest_of,
+    put_enclosures,
+    put_entries,
+)
+
+
+def follow_feed(db: sqlite3.Connection, feed: StoredFeed) -> StoredFeed:
+    """Store a new feed, with those of its entries that are here already."""
+    feed = replace(feed, first_url=feed.first_url or feed.url)
+    feed = replace(feed, number=add_feed(db, feed))
+    query = "SELECT rowid, block FROM record WHERE feed_url IN (?, ?) ORDER BY time"
+    rows = db.execute(query, (feed.first_url, feed.url)).fetchall()
+    for _, block in rows:
+        take_entry(db, decoded(block))
+    note_arrivals(db, [row for row, _ in rows])
+    return feed
+
+
+def take_entry(db: sqlite3.Connection, record: Record) -> None:
+    """File a received version under its feed, if it is an entry."""
+    if (record.kind, record.audience) != ("bookmark", "private") or record.author != OWNER.get(db):
+        return
+    item, mark = record.item_id, entry_mark(record)
+    if mark is None:
+        if record.expires and record.item is None:
+            db.execute(
+                "INSERT OR IGNORE INTO feed_twin SELECT ?1, entry.item FROM feed_entry AS entry"
+                " CROSS JOIN record ON id = entry.record"
+                " WHERE address = ? AND dated IS ? AND entry.item <> ?1",
+                (item, digest_of(body_of(record).url or ""), record.dated),
+            )
+        return
+    put_enclosures(db, item, [StoredEnclosure(*one) for one in mark.enclosures])
+    if not (
+        feed := db.execute("SELECT number FROM feed WHERE ? IN (first_url, url)", (mark.feed,)).fetchone()
+    ):
+        return
+    known = db.execute(
+        "SELECT item FROM feed_entry WHERE item = ?1 OR (address = ?2 AND feed <> ?3)"
+        " OR (feed = ?3 AND (digest = ?4 OR guid = ?5 AND address IS ?2)) ORDER BY item <> ?1",
+        (item, mark.address, feed[0], mark.digest, mark.guid),
+    ).fetchone()
+    if known is None:
+        # Some feeds give one id to all entries.
+        taken = db.execute("SELECT 1 FROM feed_entry WHERE feed = ? AND guid = ?", (feed[0], mark.guid))
+        names = (mark.digest if taken.fetchone() else mark.guid, mark.address, mark.digest)
+        put_entries(db, [StoredEntry(feed[0], *names, item, record.id, record.time, record.expires)])
+    elif known[0] == item:
+        db.execute(
+            "UPDATE feed_entry SET written = ?1, digest = ?, record = ?, expires = ?"
+            " WHERE item = ? AND written < ?1",
+            (record.time, mark.digest, record.id, record.expires, item),
+        )
+    else:
+        db.execute("INSERT OR IGNORE INTO feed_twin VALUES (?, ?)", (item, known[0]))
+
+
+def touched_twins(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
+    query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED.format('twin')}"  # noqa: S608
+    return db.execute(query).fetchall()
+
+
+def prefer_touched_twins(db: sqlite3.Connection) -> None:
+    """Let the item that the user has worked on stand for its entry. If she has worked on both, both show."""
+    for pair in touched_twins(db):
+        db.execute("DELETE FROM feed_twin WHERE twin = ?", pair[:1])
+        if not db.execute(f"SELECT {IS_TOUCHED.format('?')}", pair[1:]).fetchone()[0]:
+            db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
+            db.execute("DELETE FROM news WHERE about = ?", pair[1:])
+            db.execute("UPDATE feed_entry SET item = ?1, record = ?1 WHERE item = ?2", pair)
+
+
+def has_unshared_feeds(db: sqlite3.Connection, me: bytes, device: bytes) -> bool:
+    """Tell whether a device has written entries of a feed that is unknown here."""
+    rows = db.execute(
+        "SELECT feed_url FROM record WHERE kind = 'bookmark' AND author = ? AND signer = ?"
+        " AND expires NOT NULL AND audience = 'private'"
+        " AND item NOT IN (SELECT item FROM feed_entry UNION SELECT twin FROM feed_twin)",
+        (me, device),
+    )
+    settings = dict(db.execute("SELECT key, block FROM own_setting WHERE key GLOB 'feed/*'"))
+    shares = any(decoded(block).by == device for block in settings.values())
+    return any(f"feed/{digest_of(url).hex()}" not in settings if url else not shares for (url,) in set(rows))

@@ -1,0 +1,53 @@
+"""A bookmark's saved web page in `hidden` records (SPEC, Records, Saved web pages)."""
+
+from __future__ import annotations
+
+import zlib
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from hashlib import blake2b
+
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.hidden import PART_BYTES
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
+
+PAGE = "page"
+MOST_BYTES = 1024 * 1024
+"""The longest articles of Wikipedia fit, with the addresses of their links."""
+
+
+@value_class
+class SavedPage:
+    text: str
+    is_markdown: bool = False
+
+
+def page_fields(about: Cid, page: SavedPage) -> list[dict[str, Value]]:
+    """Make the fields of the records that hold the web page of one version."""
+    data = zlib.compress(bytes([page.is_markdown]) + page.text.encode())
+    return [
+        {"about": CidLink(about), PAGE: _digest(data), "offset": at, "data": data[at : at + PART_BYTES]}
+        for at in range(0, len(data), PART_BYTES)
+    ]
+
+
+def read_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | None:
+    """Join the fields of one version's records. Two devices may each have saved a text: the longer counts."""
+    parts, pages = defaultdict[bytes, dict[int, bytes]](dict), []
+    for fields in records:
+        match fields:
+            case {"page": bytes(digest), "offset": int(offset), "data": bytes(data)}:
+                parts[digest][offset] = data
+    for digest, by_offset in sorted(parts.items()):
+        if _digest(data := b"".join(by_offset[offset] for offset in sorted(by_offset))) == digest:
+            with suppress(zlib.error, UnicodeDecodeError):
+                plain = (stream := zlib.decompressobj()).decompress(data, MOST_BYTES + 2)
+                if stream.eof and 1 < len(plain) <= MOST_BYTES + 1:
+                    pages.append(SavedPage(plain[1:].decode(), plain[0] == 1))
+    return max(pages, key=lambda page: len(page.text), default=None)
+
+
+def _digest(data: bytes) -> bytes:
+    return blake2b(data, digest_size=16).digest()

@@ -1,0 +1,110 @@
+"""Saved articles and followed feeds on two machines of one person."""
+
+from __future__ import annotations
+
+import random
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.feeds import AddFeedRequest, EntryFilter, SeenEntries
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ListFilter
+from tests.support.authoring import PAGE, hits, keep, seen
+from tests.support.feed_texts import entry, rss
+from tests.support.feeds import refreshed
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join, meet
+from tests.support.settling import settle
+from tests.support.site import serving, told
+
+pytestmark = pytest.mark.slow
+
+
+def feed(count: int) -> bytes:
+    sound = '<enclosure url="/1.mp3" length="9" type="audio/mpeg"/>'
+    return told(rss(*(entry(n, more=sound) for n in range(count)), title="Wind"), kind="application/rss+xml")
+
+
+async def entries(machine: Inside) -> dict[str, str]:
+    """Map titles to items, and check that no list has an entry twice."""
+    found = (await machine.daemon.transfer.feeds.entries(EntryFilter())).entries
+    items = {one.item.title: one.item.item for one in found}
+    listed = (await machine.daemon.library.items.listed(ListFilter())).items
+    assert sorted(one.item for one in listed) == sorted(items.values()) and len(found) == len(items)
+    assert all((one.item.feed, one.enclosures) == ("Wind", 1) for one in found)
+    return items
+
+
+async def test_each_version_keeps_its_article_on_both_machines(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop, noise = another_machine(desk), random.Random(1).randbytes(30_000).hex(" ", 4)
+    async with serving() as site, desk.running() as anna:
+        site.answers["/t"], url = told(PAGE.replace(b"syzygy", f"{noise} syzygy".encode())), site.url("/t")
+        first = await keep(anna, url, "trusted")
+        site.answers["/t"] = told(b"<p>You have used up your free articles. Subscribe to go on.</p>")
+        again = await keep(anna, url, note="Worth a second look")
+        assert "much shorter" in again.warnings[0]
+        asked = await anna.library.items.publish(PublishRequest(url=url, fetch=True, replace_page=True))
+        await join(laptop, desk)
+        async with laptop.running() as other:
+            await settle()
+            await other.library.items.edit(f"{first.item}@1", EditRequest(restore=True))
+            await settle()
+            for one in (anna, other):
+                texts = [(await seen(one, f"{first.item}@{n}")).page_text or "" for n in (1, 2, 3, 4)]
+                assert ["syzygy" in text for text in texts] == [True, True, False, True]
+                assert "Subscribe" in texts[2] and not asked.unchanged
+                assert [hit.confirmed for hit in await hits(one, '"syzygy brings"')] == [True]
+
+
+async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with serving() as site:
+        site.answers["/rss"] = feed(2)
+        async with desk.running():
+            await join(laptop, desk)
+            async with laptop.running():
+                await settle()
+                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await settle()
+                assert await entries(laptop) == await entries(desk)
+                assert (await laptop.daemon.library.news.news(limit=9, bundled=True)).total == 2
+                assert (await refreshed(laptop.daemon)).new == 0
+            site.answers["/rss"] = feed(5)
+            await refreshed(desk.daemon)
+        async with laptop.running():
+            assert (await refreshed(laptop.daemon)).new == 3
+            own = await entries(laptop)
+            await laptop.daemon.library.remarks.comment(own["Entry 3"], CommentRequest("Tell Ben"))
+            async with desk.running():
+                await meet(desk, laptop)
+                await settle()
+                assert await entries(laptop) == own and len(await entries(desk)) == 5
+                assert (await entries(desk))["Entry 3"] == own["Entry 3"]
+                await laptop.daemon.library.items.retract(own["Entry 4"])
+                await settle()
+                await refreshed(desk.daemon)
+                assert "Entry 4" not in await entries(desk)
+                await desk.daemon.transfer.feeds.remove("Wind", entries=True)
+                await settle()
+                for one in (desk.daemon, laptop.daemon):
+                    assert not (await one.transfer.feeds.feeds()).feeds
+                    [left] = (await one.library.items.listed(ListFilter())).items
+                    assert (left.title, left.feed) == ("Entry 3", "Wind")
+
+
+async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) -> None:
+    async with serving() as site, Inside("Anna", tmp_path).running() as anna:
+        site.answers["/rss"], news, feeds = feed(12), anna.library.news, anna.transfer.feeds
+        await feeds.add(AddFeedRequest(site.url("/rss")))
+        found = await news.news(limit=50, bundled=True)
+        await news.seen(found.upto, entries=[line.item.item for line in found.lines])
+        await news.seen(found.upto)
+        assert [(await news.news(limit=50, bundled=how)).total for how in (True, False)] == [0, 11]
+        listed = (await feeds.entries(EntryFilter("Wind", limit=3))).entries
+        assert [one.unread for one in listed] == [False, True, True]
+        left = await feeds.mark_seen(SeenEntries(items=tuple(one.item.item for one in listed)))
+        assert left.feeds[0].unread == 9
