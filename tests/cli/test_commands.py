@@ -241,6 +241,14 @@ def test_no_hit_is_no_error(run: Run, daemon: FakeDaemon) -> None:
     assert result.stderr == "nothing found for 'drag'; 2 of 3 peers answered\n"
 
 
+@pytest.mark.needs("posix")
+def test_a_terminal_shows_this_disks_results_until_the_others_come(on_terminal, daemon: FakeDaemon) -> None:
+    first = _result(replace(HIT, title="Only here"), complete=False) | {"event": "snapshot"}
+    daemon.stream("POST", "/v1/query", first, _result(HIT))
+    early, late = on_terminal("query", "drag")[1].split("\x1b[1A\x1b[J")
+    assert "Only here" in early and "Only here" not in late and HIT.title in late
+
+
 def test_a_deadline_that_passed_is_told(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/query", _result(HIT, complete=False))
     result = run("query", "drag")

@@ -45,7 +45,7 @@ def peers(app: App, device: str | None) -> None:
     try:
         print_peer(app.answer(PEER.of(device)))
     except Failure as failure:
-        if failure.code != ErrorCode.AMBIGUOUS or app.json:
+        if failure.code != ErrorCode.AMBIGUOUS or app.json or not failure.candidates:
             raise
         for candidate in failure.candidates:
             print_peer(app.answer(PEER.of(candidate.ref)))
