@@ -69,7 +69,6 @@ class Question:
         self._floor = max(model.floor, float(vector @ model.decoy))
         self._blend: Blend | None = None
         self._cosines: dict[int, float] = {}
-        self._with_passages: set[int] = set()
         self.parts: dict[Cid, tuple[float, float]] = {}
 
     def blended(
@@ -123,9 +122,6 @@ class Question:
         self._measure(db, [held.rowid])
         self.parts[held.record.id] = parts = self._blend.parts(words, self._cosines.get(held.rowid))
         return sum(parts)
-
-    def has_passages(self, doc: int) -> bool:
-        return doc in self._with_passages
 
     def is_sole_reason(self, cid: Cid) -> bool:
         return cid in self.parts and not self.parts[cid][0]
@@ -199,5 +195,3 @@ class Question:
         if new := [doc for doc in docs if doc not in self._cosines]:
             for doc, vectors in self._index.of(db, new).items():
                 self._cosines[doc] = max((vectors @ self._vector).tolist())
-                if len(vectors) > 1:
-                    self._with_passages.add(doc)
