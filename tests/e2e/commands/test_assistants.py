@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -9,8 +10,10 @@ from typing import Any
 import pytest
 from mcp import Client, StdioServerParameters
 
+from tests.support.authoring import PAGE
 from tests.support.harness import PKN, running
 from tests.support.inside_node import InsideNode
+from tests.support.site import serving, told
 
 pytestmark = pytest.mark.slow
 
@@ -96,3 +99,15 @@ async def test_it_writes_for_the_user_alone(anna: InsideNode) -> None:
     async with assistant(anna, "--write") as client:
         written = await call(client, "write_private_note", title="Rye", text="Rye needs more water.")
     assert anna.pkn("show", written["id"])["audience"] == "private"
+
+
+async def test_it_reads_a_saved_article_as_foreign_and_finds_its_own_note(anna: InsideNode) -> None:
+    async with serving() as site, assistant(anna, "--write") as client:
+        site.answers["/t"], url = told(PAGE), site.url("/t")
+        await asyncio.to_thread(anna.pkn, "publish", url, "--to", "public", "--note", "For the race")
+        read = await call(client, "read", note="Tides & moons")
+        assert "syzygy" in read["text"] and read["note"]["text"] == "For the race"
+        assert (read["url"], read["from_web"], read["by_user"]) == (url, True, False)
+        written = await call(client, "write_private_note", title="Oars", text="Varnish them.")
+        [found] = (await call(client, "search", question="varnish"))["notes"]
+        assert found["id"] == written["id"]

@@ -44,9 +44,12 @@ def read_article(data: bytes, address: str) -> bytes:
         # The prose stands in a script's data.
         return packed(Facts(title=title, text=markdown_of(html_of(prose), base)))
     _prune(document, weights)
-    for heading in document.xpath("(//h1)[1]"):
+    for heading in document.xpath("//h1"):
         if _letters(heading.text_content()) in _letters(title):
             heading.drop_tree()
+    for link in document.xpath("//a[starts-with(@href, '#')]"):
+        if link.text_content().strip() in ("#", "¶"):
+            link.drop_tree()
     return packed(
         Facts(title=title, text=markdown_of(lxml.html.tostring(document, encoding="unicode"), base))
     )

@@ -15,6 +15,7 @@ from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - the gate itself
 from pkn_protocol.records.codec import RecordError, sign_record
+from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
@@ -37,9 +38,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import WRITING_KINDS, is_held_item
 from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import refresh_stale
 from pknd.storage.store.social.teams import known_circle
+from pknd.storage.store.sources.web_pages import page_of_version, saved_page
 
 Along = Callable[[sqlite3.Connection], object]
 """Further changes of the database, in the transaction that stores some records."""
@@ -157,6 +159,8 @@ class Gate:
 
     def store(self, record: Record, *, older_keys: bool = False) -> Outcome:
         """Seal and store a record that has no payload."""
+        if record.kind == DROP:
+            self._keep_shown_page(record)
         db, now, wire = self._db, self._env.now(), self.seal(record)
         keys = earlier_keys(db, record, but=scope_of(wire)) if older_keys else []
         outcome = ingest(db, wire, now=now, inner=None if wire is record else record, near=self._view.near)
@@ -171,6 +175,18 @@ class Gate:
             draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, premises=())
             expect_added(self.store(sign_draft(self._env, draft)), text)
             self.travelling.insert(0, self.travelling.pop())  # The other devices need it before the text.
+
+    def store_page(self, version: Record, page: SavedPage) -> None:
+        for part in page_drafts(version, page):
+            expect_added(self.store(sign_draft(self._env, part)), version)
+
+    def _keep_shown_page(self, drop: Record) -> None:
+        """Copy a web page to the current version if that only borrows it from one that may be erased."""
+        held = current_version(self._db, drop.item_id)
+        if held is None or held.record.id in drop.replaces or page_of_version(self._db, held.record):
+            return
+        if page := saved_page(self._db, held.record):
+            self.store_page(held.record, page)
 
     def _sealed(self, record: Record, key: EpochKey) -> Record:
         nonce = self._env.random_bytes(NONCE_BYTES)

@@ -47,7 +47,6 @@ from pknd.library.publishing.gate import (
     UnsignedRecord,
     check_writable,
     expect_added,
-    page_drafts,
     sign_draft,
 )
 from pknd.library.publishing.next_version import version_time, with_lasting
@@ -383,8 +382,7 @@ class Publisher:
             base = one.draft.base or one.record
             if has_page(one.record) and (page := one.draft.web_page or saved_page(db, base)):
                 # First, so that the index finds it.
-                for part in page_drafts(one.record, page):
-                    expect_added(gate.store(sign_draft(self._env, part)), one.record)
+                gate.store_page(one.record, page)
             inner = None if one.record.audience is None else one.record
             arrivals.append(Arrival(gate.seal(one.record), inner, one.sketch, complete=one.plan is not None))
         outcomes = ingest_many(db, arrivals, now=self._env.now(), near=self.people.near)

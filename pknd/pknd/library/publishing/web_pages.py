@@ -37,6 +37,8 @@ _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 _MARKUP_BYTES = 4 * 1024 * 1024
 """Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
 _LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
+_PARAGRAPH = re.compile(r"^.{60}", re.MULTILINE)
+_LEAD_CHARS = 400
 _HTML = ("text/html", "application/xhtml+xml")
 _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
@@ -114,9 +116,11 @@ def entry_as_web_page(title: str, markdown: str) -> WebPage:
 
 def with_web_page(item: Item, text: str) -> Item:
     """Add a preview and the word stems of a web page's `text` to its bookmark, so that search finds it."""
+    # Bylines and captions often precede the first paragraph.
+    first = _PARAGRAPH.search(text, 0, _LEAD_CHARS)
     return replace(
         item,
-        excerpt=clipped(excerpt_of(text, item.title), limits.EXCERPT_BYTES),
+        excerpt=clipped(excerpt_of(text[first.start() if first else 0 :], item.title), limits.EXCERPT_BYTES),
         page_sketch=make_sketch(analyse(text, analysed_as(item))),
     )
 

@@ -22,7 +22,7 @@ from pkn_protocol.control.folders import (
 )
 from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, NoticeCode, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
@@ -41,7 +41,7 @@ from pknd.storage.store.sources.folders import (
     followed_folders,
     unfollow_folder,
 )
-from pknd.storage.store.sources.source_files import places_below
+from pknd.storage.store.sources.source_files import audience_of_source, places_below, source_at
 from pknd.transfer.folders.follower import Follower, held_files
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
@@ -217,6 +217,16 @@ class Folders:
             summary = with_too_wide(db, replace(nothing, gone=live), [str(folder.path)], people)
             return len(places_below(db, folder.path)), summary
 
+        def is_done(db: sqlite3.Connection, note: FileNote) -> bool:
+            """Tell whether the user has shared a file as advised, which changes no file either."""
+            step = note.note.next_step if isinstance(note.note, Notice) else None
+            if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR):
+                return False
+            source = source_at(db, Path(note.path))
+            audience = None if source is None else audience_of_source(db, source)
+            return audience is not None and audience_label(people, audience) == step.facts["audience"]
+
+        notes = [FileNote(path, note) for path, note in one.notes.items()]
         files, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
             shown(folder.path),
@@ -229,7 +239,7 @@ class Folders:
             summary.gone,
             summary.left,
             tuple(one.failed),
-            tuple(FileNote(path, note) for path, note in one.notes.items()),
+            await self._env.store.read(lambda db: tuple(note for note in notes if not is_done(db, note))),
             ignored,
             unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
             pages=folder.pages,

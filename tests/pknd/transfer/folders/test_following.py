@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.control.work import ImportSummary
+from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import shown_by_waiting
@@ -293,3 +294,10 @@ async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_p
         await garden.rests()
         [advice] = (await garden.state()).notes
         assert "--to public` shares it, with its pictures" in in_words(advice.note)
+
+        transfer, alone = garden.one.daemon.transfer, ImportRequest((advice.path,), "public", widen=True)
+        *_, summary = [step async for step in transfer.work.import_paths(alone)]
+        assert isinstance(summary, ImportSummary) and summary.account and summary.account.dead_pictures == 1
+        assert not (await garden.state()).notes
+        *_, site = [step async for step in transfer.exports.site(SiteRequest(str(tmp_path / "site")))]
+        assert "beans.png" in str(site) and "its file is gone" in str(site)

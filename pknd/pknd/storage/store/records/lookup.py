@@ -52,6 +52,7 @@ _SHARED = (
 )
 _ITS_COPY = f"SELECT 1 FROM {COPIES} AND supplied.item = record.item AND supplied.author = record.author"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
+_NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 _INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND supplier IN near))"
 """SQL for a stranger's items that a known person has supplied or shared."""
 
@@ -240,7 +241,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         # An own item may have been written while the clock was ahead.
         f"(record.time <= ? OR record.author = {OWNER_SQL})",
         _NOT_CARRIED,
-        "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))",
+        _NO_TWIN,
     ]
     values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
     if wanted.author is not None:
@@ -412,7 +413,7 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     Tags that only strangers use come last.
     """
     condition = "" if author is None else " AND record.author = :author"
-    shown = f"record.head AND record.shown AND {_NOT_CARRIED}{condition}"
+    shown = f"record.head AND record.shown AND {_NOT_CARRIED} AND {_NO_TWIN}{condition}"
     return [
         (tag, count)
         for tag, count in db.execute(

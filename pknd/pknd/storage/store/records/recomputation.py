@@ -43,6 +43,7 @@ from pknd.storage.store.records.remarks import REMARKS, add_remark
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
+from pknd.storage.store.sources.shared_feeds import take_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 _BATCH_RECORDS = 1000
@@ -225,6 +226,10 @@ RECOMPUTATIONS = {
     "folder_settings": Recomputation(
         f"{_RECORDS} kind = 'place' AND item IS NULL AND understood",
         _each(lambda db, held: add_folder_setting(db, held.rowid, held.record)),
+    ),
+    "feed_twins": Recomputation(
+        f"{_RECORDS} kind = 'bookmark' AND expires NOT NULL AND item NOT IN (SELECT item FROM feed_entry)",
+        _each(lambda db, held: take_entry(db, held.record)),
     ),
     "read_marks": Recomputation(_ONCE, _convert_read_marks),
 }

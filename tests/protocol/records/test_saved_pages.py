@@ -1,0 +1,27 @@
+"""Saved web pages in the fields of `hidden` records."""
+
+from __future__ import annotations
+
+import random
+from hashlib import blake2b
+
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.saved_pages import MOST_BYTES, SavedPage, page_fields, read_page
+
+ABOUT = Cid(bytes.fromhex("01711220") + bytes(32))
+
+
+def test_the_stored_form_is_read() -> None:
+    data = bytes.fromhex("789c63545608c94c492d06000776023e")
+    fields: dict[str, Value] = {"page": blake2b(data, digest_size=16).digest(), "offset": 0, "data": data}
+    assert read_page([{"part": 0, "data": b"a comment"}, fields]) == SavedPage("# Tides", is_markdown=True)
+
+
+def test_only_a_whole_page_within_the_limit_counts() -> None:
+    short, long = SavedPage("Tides"), SavedPage(random.Random(1).randbytes(40_000).hex())
+    parts = [*page_fields(ABOUT, long), *page_fields(ABOUT, short)]
+    assert read_page(reversed(parts * 2)) == long
+    assert read_page(parts[1:]) == short
+    assert read_page(page_fields(ABOUT, SavedPage("x" * MOST_BYTES)))
+    assert read_page(page_fields(ABOUT, SavedPage("x" * (MOST_BYTES + 1)))) is None
