@@ -122,7 +122,11 @@ def _new_tokens(plain: str, source: str) -> str:
     if not plain.isascii():
         # A Chinese paragraph is one token, and reading it again is costly.
         plain, source = _CLAUSE_END.sub(" ", plain), _CLAUSE_END.sub(" ", source)
-    return " ".join(set(plain.split()).difference(source.split()))
+    if new := set(plain.split()).difference(source.split()):
+        # Most have only lost the marks around them.
+        bare = source.replace("`", " ").replace("*", " ").replace("[", " ").replace("]", " ").split()
+        new = {token.lstrip("(").rstrip("),.:;") for token in new.difference(bare)}.difference(bare)
+    return " ".join(new)
 
 
 def _differing(written: list[bytes], seen: list[bytes]) -> list[bytes]:

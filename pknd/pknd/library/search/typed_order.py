@@ -28,10 +28,8 @@ from pknd.storage.store.records.lookup import Held
 
 _IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
 """Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
-_MOST_EXAMINED = 200
+_MOST_EXAMINED = 64
 """The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
-_ENOUGH = 3
-"""With so many of the best hits in the typed order, no others are sought."""
 _LEAST_SCORE = 1e-6
 
 
@@ -117,7 +115,8 @@ class TypedOrder:
         docs = index.with_all(terms)
         if found := known.intersection(docs):
             found -= without_hashes(db, [*found], [hashes])
-        if self._has_dashes or len(found) < _ENOUGH:
+        # Two keywords are seldom a quotation, and many texts have both.
+        if self._has_dashes or not (found or len(terms) == len(query.words) == 2):
             others = [doc for doc in docs[0 if self._has_dashes else -_MOST_EXAMINED :] if doc not in known]
             found.update(with_hashes(db, others, hashes) if others else ())
         return found

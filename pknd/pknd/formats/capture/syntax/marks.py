@@ -70,8 +70,6 @@ _RARE: Sequence[_Rule] = (
 _SEEN: Sequence[_Rule] = (
     # A picture in the web is shown as a link with its words.
     ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_WORDS}\](?!\(https?:){_TARGET}"), " "),
-    ("]:", _DEFINITION, ""),
-    ("```", re.compile(r"```.*"), ""),
     ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
     *_INLINE,
     *_RARE,
@@ -80,9 +78,11 @@ _SEEN: Sequence[_Rule] = (
     ("<", _TAG_WITHIN_WORDS, ""),
     ("", re.compile(r"[\[\]*]"), ""),
 )
+_FENCE_LABEL = re.compile(r"```\w[^`\n]*+$", re.MULTILINE)
 _AFFECTS_WORDS = re.compile(
-    r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]:\w]|(?<=\[)(?:\^|x\])|(?<=<)[a-z!/]|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
-    r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]|(?<=```)\w)"
+    r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]\w]|(?<=\[)(?:\^|x\])|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
+    r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
+    rf"|(?<=<)(?:[!/]|(?:{_WITHIN_WORDS}|{_BETWEEN_WORDS}|wbr)[\s/>]))"
 )
 """Markup that has words of its own, or stands within a word."""
 _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
@@ -132,6 +132,10 @@ def plain_prose(text: str) -> str:
 
 def seen_words(passage: str) -> str:
     """Strip the markup of a passage if readers see other words than its source has. Otherwise return it."""
+    if "```" in passage:
+        passage = _FENCE_LABEL.sub("```", passage)
+    if "]:" in passage:
+        passage = _DEFINITION.sub("", passage)
     return _plain(passage, _SEEN, has_blocks=False) if _AFFECTS_WORDS.search(passage) else passage
 
 
