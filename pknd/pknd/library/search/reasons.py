@@ -65,7 +65,7 @@ class Reasons:
 
     def _is_in_item(self, db: sqlite3.Connection, held: Held, text: str) -> bool:
         item = body_of(held.record)
-        lang, passages = analysed_as(item), paragraphs_of(text)
+        lang, passages = analysed_as(item), None
         if stored := vector_and_passages(db, held):
             vector, index = stored
             if is_indexed_as(text, starts := index.unpack()):
@@ -74,6 +74,7 @@ class Reasons:
                 passages = [text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends]
         elif isinstance(text, PartialText):
             return True
+        passages = paragraphs_of(text) if passages is None else passages
         names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
         sought = Sought((), b"", partial(self.are_in, lang=lang))
         return any(is_in_passages(sought, item, [passage]) for passage in (names, *passages))

@@ -115,8 +115,8 @@ class TypedOrder:
         docs = index.with_all(terms)
         if found := known.intersection(docs):
             found -= without_hashes(db, [*found], [hashes])
-        # Two keywords are seldom a quotation, and many texts have both.
-        if self._has_dashes or not (found or len(terms) == len(query.words) == 2):
+        # Two words are seldom a quotation, and many texts have both.
+        if self._has_dashes or not (found or len(query.words) == 2):
             others = [doc for doc in docs[0 if self._has_dashes else -_MOST_EXAMINED :] if doc not in known]
             found.update(with_hashes(db, others, hashes) if others else ())
         return found
