@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from dataclasses import replace
 from urllib.parse import unquote, urlsplit
 
 import click
 
-from pkn_cli.asking import confirm
+from pkn_cli.asking import confirm, confirming
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, count, moment, size
@@ -57,9 +58,12 @@ def ask_for_place(app: App) -> MailboxPlace | None:
 
 
 def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
-    with StatusLine("opening the mailbox", enabled=not app.json):
-        reply = app.client.json(USE_MAILBOX.of(team), request)
-    return app.result(Mailbox, reply)
+    def send(yes: bool) -> Mailbox:
+        with StatusLine("opening the mailbox", enabled=not app.json):
+            reply = app.client.json(USE_MAILBOX.of(team), replace(request, yes=yes))
+        return app.result(Mailbox, reply)
+
+    return confirming(send, yes=request.yes, question="Use this place anyway?")
 
 
 def offer_mailbox(app: App, team: str, hint: str) -> None:
@@ -95,13 +99,16 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
     fields = {
         "team": mailbox.circle,
         "hint": mailbox.hint,
-        "place": mailbox.address or "none on this computer",
+        "place": mailbox.address or "none on this computer" + ", since the mailbox has moved" * mailbox.moved,
     }
     if mailbox.address:
         fields["checked"] = ago(mailbox.last_round) if mailbox.last_round else "not yet"
         fields["holds"] = f"{count(mailbox.files, 'file')}, {size(mailbox.size)}"
         fields["last receipt"] = ago(mailbox.last_receipt) if mailbox.last_receipt else "none yet"
         fields["problem"] = mailbox.problem
+        fields["unreadable"] = count(mailbox.unreadable, "file") if mailbox.unreadable else None
+        fields["followed"] = ", ".join(mailbox.followed)
+        fields["not followed"] = ", ".join(mailbox.not_followed)
     if mailbox.waits_until:
         fields["waiting"] = f"for more files until {moment(mailbox.waits_until)}, since one removes an admin"
     if mailbox.pending_removals:
@@ -110,10 +117,20 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
         )
         fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {why}"
     print_fields([(name, harmless(value or "")) for name, value in fields.items()])
+    for line in mailbox.held_back:
+        app.note(harmless(line))
+    note_guests(app, mailbox)
     if not mailbox.address:
         app.note(f"to use it here: {_naming(mailbox.circle)}")
     elif not mailbox.last_receipt:
         app.note("each member needs access to the place, and names it on their own computer")
+
+
+def note_guests(app: App, mailbox: Mailbox) -> None:
+    for guest in mailbox.guests:
+        admitting = typed(f"team mailbox {system.shell_word(mailbox.circle)} --admit {guest.id}")
+        app.note(f"“{harmless(guest.name)}” asked to join, by a link that has expired")
+        app.note(f"until {moment(guest.until)} you can --decline, or: {admitting}")
 
 
 def _naming(team: str) -> str:

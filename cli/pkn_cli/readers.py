@@ -11,6 +11,7 @@ from pkn_cli.client import read
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
+from pkn_cli.output.deliveries import note_deletions
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
@@ -56,6 +57,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
         reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks, others=others))
     if circle is None:
         print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))
+        note_deletions(app)
         return
     done = read(ReadersChanged, reply)
     if app.json:
@@ -65,5 +67,6 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             print_published(app, published)
         for one in done.left:
             app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {harmless(one.reason)}")
+    note_deletions(app)
     if done.left:
         raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")

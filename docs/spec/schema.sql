@@ -501,7 +501,16 @@ CREATE TABLE mailbox (
     circle TEXT,
     name TEXT NOT NULL,
     invitation TEXT,
-    removal_vanished INTEGER NOT NULL
+    removal_vanished INTEGER NOT NULL,
+    move BLOB,
+    left_at INTEGER NOT NULL DEFAULT 0,
+    is_replaced INTEGER NOT NULL DEFAULT 0,
+    failing_since INTEGER NOT NULL DEFAULT 0,
+    failure TEXT NOT NULL DEFAULT '',
+    problem TEXT NOT NULL DEFAULT '',
+    advice TEXT NOT NULL DEFAULT '',
+    refusals INTEGER NOT NULL DEFAULT 0,
+    refused_at INTEGER NOT NULL DEFAULT 0
 );
 
 CREATE TABLE mailbox_file (

@@ -29,6 +29,7 @@ for act in (
     Mailbox("Aero, on the club's drive"),
 ):
     LOG = LOG.signed(act, author=ANNA.author, key=ANNA.device, time=NOW)
+MOVED = LOG.signed(Mailbox("Aero, in OneDrive", moves=True), author=ANNA.author, key=ANNA.device, time=NOW)
 KEYS = {LOG.changes[1].id: OLD, LOG.changes[3].id: NEW}
 EPOCHS = [epoch_key(secret, change) for change, secret in KEYS.items()]
 SIGNER = Signer(ANNA.device, ANNA.device_record().block)
@@ -69,6 +70,7 @@ def files() -> dict[str, Any]:
     return {
         "circle": CIRCLE,
         "changes": [one.hex() for one in LETTER.changes],
+        "move": MOVED.changes[-1].block.hex(),
         "author_seed": ANNA.key.seed.hex(),
         "device_seed": BRUNO.device.seed.hex(),
         "epochs": [one.secret.hex() for one in EPOCHS],

@@ -18,9 +18,15 @@ def down(app: App) -> None:
     """
     stopping = stop_daemon(app)
     pid, waiting = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
+    warnings = stopping.warnings if stopping else ()
     if app.json:
         more = {"undelivered": [to_json(group) for group in waiting]} if waiting else {}
-        app.print_json({"stopped": pid is not None, "pid": pid, **more})
+        app.print_json(
+            {"stopped": pid is not None, "pid": pid, **more}
+            | ({"warnings": list(warnings)} if warnings else {})
+        )
     else:
         app.say("pknd is not running" if pid is None else "pknd has stopped")
         note_undelivered(app, waiting, "your readers get these only while pkn runs")
+        for warning in warnings:
+            app.note(warning)

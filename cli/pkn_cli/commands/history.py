@@ -9,6 +9,7 @@ from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, moment, size
+from pkn_cli.output.deliveries import note_deletions
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
@@ -111,5 +112,6 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
     with StatusLine("dropping", enabled=not app.json):
         dropped = app.answer(DROP_HISTORY.of(item))
     app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
+    note_deletions(app)
     for warning in dropped.warnings:
         app.note(f"pkn: {warning}")

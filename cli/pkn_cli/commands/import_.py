@@ -19,7 +19,7 @@ from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
 from pkn_cli.output.amounts import count
-from pkn_cli.output.deliveries import note_undelivered
+from pkn_cli.output.deliveries import note_deletions, note_undelivered
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
@@ -298,6 +298,7 @@ def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
         click.echo(f"{count(len(items) - len(archived), 'item')} retracted", err=True)
         name_archived(app, archived)
         name_former_readers(app, planned.former_readers)
+        note_deletions(app)
 
 
 def _readers(audience: str) -> str:

@@ -28,7 +28,7 @@ from pkn_cli.readable import offer_privacy
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
-from pkn_protocol.control.mailboxes import GUEST_WAITS, MailboxPlace
+from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_file
 from pkn_protocol.invitations.text import is_personal
@@ -119,7 +119,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
             offer_mailbox(app, found.circle.name, found.circle.mailbox)
     elif found.knocking:
         app.say(GUEST_WAITS)
-        app.note(f"your request waits in the mailbox until {moment(found.expires)}; {typed('join')} shows it")
+        app.note(f"your request waits in the mailbox; {typed('join')} shows it")
     elif found.person is not None:
         person = found.person
         print_person(person, key=False)
@@ -181,7 +181,7 @@ def _state(one: Joining) -> str:
     if one.ended is not None:
         return one.ended
     if one.knocking:
-        return "waiting for an admin's answer in the mailbox"
+        return GUEST_IS_LATE if one.late else "waiting for an admin's answer in the mailbox"
     if not one.problems:
         return "connecting to " + ", ".join(one.addresses)
     return "; ".join(f"{problem.address}: {problem.problem}" for problem in one.problems)

@@ -16,6 +16,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item
 from pkn_cli.output.amounts import count
+from pkn_cli.output.deliveries import note_deletions
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -169,6 +170,7 @@ def retract(
     else:
         done = app.result(RetractSummary, retract_items(app, request))
         _print_several(app, done, erase=erase, was_asked=was_asked)
+    note_deletions(app)
 
 
 def _check_usage(

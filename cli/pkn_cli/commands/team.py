@@ -10,7 +10,7 @@ from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.mailboxes import confirm_removal, place_of, print_mailbox, use_mailbox
+from pkn_cli.mailboxes import confirm_removal, note_guests, place_of, print_mailbox, use_mailbox
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
@@ -38,7 +38,14 @@ from pkn_protocol.control.circles import (
     CircleMember,
     CircleRequest,
 )
-from pkn_protocol.control.mailboxes import END_MAILBOX, MAILBOX, STOP_MAILBOX, MailboxRequest
+from pkn_protocol.control.mailboxes import (
+    DECIDE_GUEST,
+    END_MAILBOX,
+    MAILBOX,
+    STOP_MAILBOX,
+    GuestDecision,
+    MailboxRequest,
+)
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_system import system
 
@@ -126,7 +133,8 @@ def show(app: App, name: str) -> None:
         app.note(f"last heard: {', '.join(heard)}")
     if shown.mailbox and shown.joined:
         app.note(f"its mailbox: {shown.mailbox}")
-        if pending := app.client.call(MAILBOX.of(name)).pending_removals:
+        note_guests(app, state := app.client.call(MAILBOX.of(name)))
+        if pending := state.pending_removals:
             app.note(f"the removal of {', '.join(pending)} is pending: no other member has confirmed it")
     if shown.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
@@ -254,16 +262,27 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
 @click.argument("name")
 @click.argument("place", required=False)
 @click.option("--hint", metavar="TEXT", help="As an admin, tell the members where the place is.")
+@click.option("--admit", metavar="GUEST", help="As an admin, let in a guest whose link has expired.")
+@click.option("--decline", metavar="GUEST", help="As an admin, refuse such a guest.")
 @click.option("--off", is_flag=True, help="Stop using it on this machine.")
 @click.option("--end", is_flag=True, help="As an admin, end it for all members.")
 @_YES
 def mailbox(
-    app: App, name: str, place: str | None, hint: str | None, off: bool, end: bool, yes: bool
+    app: App,
+    name: str,
+    place: str | None,
+    hint: str | None,
+    admit: str | None,
+    decline: str | None,
+    off: bool,
+    end: bool,
+    yes: bool,
 ) -> None:
     """Keep in step through a shared folder.
 
     Members then need not be online together. Each machine leaves encrypted files in PLACE. An admin names it
     first, then each member. Without PLACE the command shows the state.
+    An admin's new PLACE with a new --hint moves the mailbox for all.
 
     PLACE is a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER.
     The command asks for a server's user and password, or reads PKN_MAILBOX_USER and PKN_MAILBOX_PASSWORD.
@@ -273,9 +292,14 @@ def mailbox(
     is_naming = place is not None or hint is not None
     if is_naming + off + end > 1:
         raise click.UsageError("--off and --end cannot be used with PLACE, --hint or each other")
-    if is_naming:
+    if guest := admit or decline:
+        if is_naming or off or end or (admit and decline):
+            raise click.UsageError("--admit and --decline take no PLACE and no other option")
+        app.answer(DECIDE_GUEST.of(name), GuestDecision(guest, bool(admit)))
+        app.say(f"You have {'admitted' if admit else 'declined'} {harmless(guest)}")
+    elif is_naming:
         print_mailbox(
-            app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint))
+            app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint, yes))
         )
     elif end:
         if not yes and can_ask():

@@ -7,6 +7,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import moment
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JOINS, JoinState
+from pkn_protocol.control.mailboxes import GUEST_IS_LATE
 
 
 def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
@@ -19,7 +20,12 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
         raise
     for join in joins:
         is_team = join.kind == "circle"
-        if join.state is JoinState.TRYING and (is_team or not teams_only):
+        if is_team and join.ended:
+            forgetting = typed(f"join --give-up {join.number}")
+            app.note(f"your request to join a team has ended: {join.ended}; {forgetting} forgets it")
+        elif join.knocking and join.late:
+            app.note(f"your request to join a team waits in the mailbox. {GUEST_IS_LATE}")
+        elif join.state is JoinState.TRYING and (is_team or not teams_only):
             awaited = "in the mailbox for an admin" if join.knocking else "for a connection"
             app.note(
                 f"your request to join a {'team' if is_team else 'friend'} waits {awaited} "

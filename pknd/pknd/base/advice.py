@@ -53,6 +53,7 @@ WORDS: Mapping[Step, str] = {
     Step.CONTINUE_CIRCLE: "`{pkn} team continue {circle}` makes you its admin",
     Step.LIST_DRAFTS: "`{pkn} list --drafts` lists your drafts",
     Step.JOIN_CIRCLE: "`{pkn} team join {circle}` does that",
+    Step.SHOW_MAILBOX: "`{pkn} team mailbox {circle}` shows more",
     Step.NAME_MAILBOX: "`{pkn} team mailbox {circle} PLACE` names its place",
     Step.ADD_MEMBER: "`{pkn} team add {circle} PERSON --past` adds a person",
     Step.ANSWER_RETURN: "`{pkn} team show {circle}` has the commands that agree or decline",

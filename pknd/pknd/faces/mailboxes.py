@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import Joining, JoinRequest
-from pkn_protocol.control.mailboxes import Mailbox, MailboxPlace, MailboxRequest
+from pkn_protocol.control.mailboxes import GuestDecision, Mailbox, MailboxPlace, MailboxRequest
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.values import value_class
@@ -32,7 +32,9 @@ class MailboxDesk:
         place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
         if not place.address.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _naming(team))
-        used = await self.mailboxes.use(team, place.address, login=_login(place), hint=request.hint)
+        used = await self.mailboxes.use(
+            team, place.address, login=_login(place), hint=request.hint, yes=request.yes
+        )
         return await self._shape(used)
 
     async def stop(self, team: str) -> Mailbox:
@@ -43,6 +45,10 @@ class MailboxDesk:
 
     async def end(self, team: str) -> Mailbox:
         return await self._shape(await self.mailboxes.end(team))
+
+    async def decide(self, team: str, decision: GuestDecision) -> Mailbox:
+        await self.mailboxes.decide(team, decision)
+        return await self.mailbox(team)
 
     async def join(self, request: JoinRequest) -> Joining:
         """Accept an invitation, with a mailbox or without."""
@@ -55,7 +61,9 @@ class MailboxDesk:
         return [
             Alert(
                 "mailbox-unnamed",
-                f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
+                f"the mailbox of {mailbox.circle} has moved: {mailbox.hint}"
+                if mailbox.moved
+                else f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
                 _naming(mailbox.circle),
             )
             for mailbox in unnamed
@@ -81,6 +89,12 @@ class MailboxDesk:
             problem=state.problem or next(halted, None),
             pending_removals=tuple(sorted(view.name(person)[0] for person in state.pending_removals)),
             removal_vanished=state.removal_vanished,
+            moved=state.moved,
+            followed=tuple(sorted(view.name(person)[0] for person in state.followed)),
+            not_followed=tuple(sorted(view.name(person)[0] for person in state.not_followed)),
+            unreadable=state.unreadable,
+            held_back=state.held_back,
+            guests=state.guests,
         )
 
 

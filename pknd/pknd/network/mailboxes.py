@@ -8,10 +8,11 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control import invitations as shapes
+from pkn_protocol.control.mailboxes import TEAMS_ONLY, GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
-from pknd.social.trust.audiences import find_circle
+from pknd.social.trust.audiences import circle_label, find_circle
 from pknd.storage.keys.logins import Login
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 
@@ -39,10 +40,16 @@ class Mailboxes:
             await self._service.stop()
 
     async def use(
-        self, team: str, address: str, *, login: Login | None = None, hint: str | None = None
+        self,
+        team: str,
+        address: str,
+        *,
+        login: Login | None = None,
+        hint: str | None = None,
+        yes: bool = False,
     ) -> MailboxState:
         """Name this machine's place for a team. A team that is unknown here is sought in that place."""
-        return await (await self._loaded()).use(team, address, login, hint)
+        return await (await self._loaded()).use(team, address, login, hint, yes=yes)
 
     async def join(
         self, request: shapes.JoinRequest, address: str, *, login: Login | None = None
@@ -58,15 +65,40 @@ class Mailboxes:
         """End a team's mailbox for all members."""
         return await (await self._loaded()).end(team)
 
+    async def decide(self, team: str, decision: GuestDecision) -> None:
+        """Admit or decline a guest whose link has expired."""
+        await (await self._loaded()).decide(team, decision)
+
+    def troubles(self) -> list[str]:
+        """Name the mailboxes of the user's teams through which nothing travels now."""
+        view = self._around.people.view
+        return [
+            f"the mailbox of {circle_label(view, box.team)} {box.trouble}"
+            for box in (self._service.named if self._service else ())
+            if box.trouble and box.team and box.team.id in view.circles
+        ]
+
+    def obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
+        """Say why no mailbox carries the user's work for an audience, if this machine uses any."""
+        boxes = self._service.named if self._service else []
+        if (box := next((one for one in boxes if one.carries(audience)), None)) is None:
+            return TEAMS_ONLY if boxes and audience not in self._around.people.view.circles else None
+        if box.trouble:
+            # Phones show this too, and get no paths.
+            return "the mailbox has moved" if box.saved.left_at else "the mailbox does not work now"
+        return (
+            None if is_posted else next((f"an item {why}" for why in box.held_back(audience).values()), None)
+        )
+
     async def state(self, team: str) -> MailboxState:
         if self._service and (box := self._service.find(team)):
-            return await box.state()
+            return await self._service.state(box)
         view = self._around.people.view
         return unused_state(view, find_circle(view, team))
 
     async def states(self) -> list[MailboxState]:
         """List the mailboxes in use, then those of the user's teams that have no place here."""
-        used = [await one.state() for one in list(self._service.boxes)] if self._service else []
+        used = [await one.state() for one in self._service.named] if self._service else []
         view = self._around.people.view
         others = (view.circles.keys() & view.teams.keys()) - {one.circle for one in used}
         return used + [
@@ -88,7 +120,7 @@ class Mailboxes:
         """Run a round now, for one circle or all, and wait some seconds for it."""
         if self._service:
             await asyncio.gather(
-                *(one.flush() for one in self._service.boxes if not circle or one.carries(circle))
+                *(one.flush() for one in self._service.named if not circle or one.carries(circle))
             )
 
     async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:

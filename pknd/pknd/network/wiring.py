@@ -187,7 +187,7 @@ class NetworkWing:
         )
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
-        self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes.flush)
+        self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes)
         sync.received.add(self._received)
         people.changed.add(self._people_changed)
         social.roles = Roles(env, people, social.circles)

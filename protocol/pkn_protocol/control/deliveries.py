@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.amounts import count
+from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 LOCAL, OWN_DEVICES, MAILBOX = "local", "own-devices", "mailbox"
@@ -26,6 +27,17 @@ class Undelivered:
     files: int = 0
     comments: int = 0
     online: bool = False
+    deletions: int = 0
+    """Items that were erased, retracted or taken from this audience."""
+    member_changes: int = 0
+    """Removals, and other decisions on whose work counts."""
+    reason: str | None = None
+    """Why no mailbox carries it."""
+
+
+@dataclass(frozen=True, slots=True)
+class UndeliveredList:
+    undelivered: tuple[Undelivered, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +53,16 @@ def undelivered_words(group: Undelivered) -> str:
     """Word a group for all faces: "2 pages and 1 comment for aero: on this computer only"."""
     text, readers = ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
     numbers = {text: group.pages, "file": group.files, "comment": group.comments}
+    numbers |= {"deletion": group.deletions, "membership change": group.member_changes}
     *first, last = [count(number, thing) for thing, number in numbers.items() if number] or ["writing"]
     things = f"{', '.join(first)} and {last}" if first else last
-    return f"{things} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}"
+    reason = f"; {group.reason}" if group.reason else ""
+    return f"{things} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}{reason}"
+
+
+DELIVER = Route(
+    "POST /v1/deliveries",
+    NOTHING,
+    UndeliveredList,
+    "Post to the mailboxes, and list what no other person has",
+)

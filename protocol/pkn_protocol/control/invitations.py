@@ -129,6 +129,8 @@ class Joining:
     """The link says that its circle has a mailbox."""
     knocking: bool = False
     """The daemon waits for an admin's answer in the mailbox."""
+    late: bool = False
+    """The link has expired during that wait, so an admin decides."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,8 @@ from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 GUEST_WAITS = "You get in when an admin's computer is next on."
+GUEST_IS_LATE = "The link has expired meanwhile, so an admin has 30 days to decide on your request."
+TEAMS_ONLY = "a mailbox carries only its own team's work, so this needs a connection"
 ADMIN_COULD_HIDE = "An admin who can still delete files there can hide their removal."
 
 
@@ -25,10 +27,31 @@ class MailboxPlace:
 
 @dataclass(frozen=True, slots=True)
 class MailboxRequest:
-    """An admin's `hint` tells members where the place is, in up to 200 bytes. Without `place` it stays."""
+    """An admin's `hint` tells members where the place is, in up to 200 bytes. Without `place` it stays.
+
+    A new place with a new hint moves the mailbox for all. `yes` takes a place without files of this team.
+    """
 
     place: MailboxPlace | None = None
     hint: str | None = None
+    yes: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class LateGuest:
+    """A request to join whose link has expired. The guest chose the `name`; `until` is in ms since 1970."""
+
+    id: str
+    name: str
+    until: int
+
+
+@dataclass(frozen=True, slots=True)
+class GuestDecision:
+    """`guest` is the name or id of a `LateGuest`."""
+
+    guest: str
+    admit: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +75,16 @@ class Mailbox:
     problem: str | None = None
     pending_removals: tuple[str, ...] = ()
     removal_vanished: bool = False
+    moved: bool = False
+    """The team has left this machine's place, and `hint` describes the new one."""
+    followed: tuple[str, ...] = ()
+    not_followed: tuple[str, ...] = ()
+    """The other members who have not used the place since the last move."""
+    unreadable: int = 0
+    """Listed files that are damaged, or cannot be fetched."""
+    held_back: tuple[str, ...] = ()
+    """A sentence on each of the user's items that is too large; 20 at most."""
+    guests: tuple[LateGuest, ...] = ()
 
 
 MAILBOX = Route("GET /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Show a circle's mailbox")
@@ -63,3 +96,6 @@ USE_MAILBOX = Route(
 )
 STOP_MAILBOX = Route("DELETE /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Stop using it on this machine")
 END_MAILBOX = Route("POST /v1/circles/{circle}/mailbox/end", NOTHING, Mailbox, "End it for all members")
+DECIDE_GUEST = Route(
+    "POST /v1/circles/{circle}/mailbox/guests", GuestDecision, Mailbox, "Answer a late request to join"
+)

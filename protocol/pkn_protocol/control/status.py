@@ -211,6 +211,7 @@ class Stopping:
     stopping: bool
     pid: int
     undelivered: tuple[Undelivered, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

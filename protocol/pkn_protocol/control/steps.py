@@ -51,6 +51,7 @@ class Step(StrEnum):
     CONTINUE_CIRCLE = "continue-circle"  # become the admin of `circle`, whose admins are out
     LIST_DRAFTS = "list-drafts"  # look at the user's drafts
     JOIN_CIRCLE = "join-circle"  # take the members' list of `circle`
+    SHOW_MAILBOX = "show-mailbox"  # look at the mailbox of `circle`
     NAME_MAILBOX = "name-mailbox"  # name the place of the mailbox of `circle`
     ADD_MEMBER = "add-member"  # add a person to `circle`
     ANSWER_RETURN = "answer-return"  # add a former member to `circle` again, or decline

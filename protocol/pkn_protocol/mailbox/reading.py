@@ -8,7 +8,7 @@ from typing import Generic, NamedTuple, Protocol, TypeVar
 from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, Entry, Status, is_within
 from pkn_protocol.mailbox.files import Cover, Kind, derive
 from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import is_disputed
 from pkn_protocol.teams.log import ChangeLog
@@ -167,13 +167,12 @@ def packs_to_retry(shelf: Shelf) -> list[Entry]:
     ]
 
 
-def unread_packs(shelf: Shelf, people: Collection[AuthorId]) -> list[File]:
+def unread_packs(shelf: Shelf) -> list[File]:
     """List the packs in which former members left records, which an admin may accept."""
     return [
         one
         for one in shelf.of_kind(Kind.PACK)
-        if one.cover.author in people and not shelf.here.is_removed(one.cover.author, one.cover.device)
-        if shelf.is_listed(one.name) and shelf.lacking(one.entry)
+        if one.entry.status is Status.OPEN and shelf.is_listed(one.name) and shelf.is_unread(one)
     ]
 
 

@@ -8,9 +8,10 @@ from pkn_protocol.mailbox.bodies import Knock, Receipt, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
 from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind
 from pkn_protocol.mailbox.shelf import File, Shelf
-from pkn_protocol.mailbox.writing import posted_records
+from pkn_protocol.mailbox.writing import KEPT_MS, posted_records
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.teams.team import Team
 
 
 def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, Receipt] | None:
@@ -85,7 +86,7 @@ def stored_records(shelf: Shelf) -> set[Cid]:
 
 
 def delivered_records(shelf: Shelf) -> set[Cid]:
-    """Find the user's records that another person has taken or posted."""
+    """Find the user's records that another person has taken or posted, with their payloads."""
     me, held = shelf.here.me, shelf.here.held
     seen = {name for file, said in shelf.receipts if file.cover.author != me for name in said.seen}
     packs = [
@@ -93,7 +94,13 @@ def delivered_records(shelf: Shelf) -> set[Cid]:
         for one in shelf.of_kind(Kind.PACK)
         if one.name in seen or (one.is_sound and one.cover.author != me)
     ]
-    return {cid for cid in posted_records(shelf, packs) if held[cid].is_own}
+    filled = frozenset[Cid]().union(*(one.entry.contents.filled for one in packs))
+    return {
+        cid
+        for cid in posted_records(shelf, packs)
+        if (one := held[cid]).is_own
+        if one.is_here is None or cid in filled or (one.parts and all(map(shelf.is_listed, one.parts)))
+    }
 
 
 def refusing_members(shelf: Shelf) -> dict[AuthorId, bool]:
@@ -143,6 +150,12 @@ def open_knocks(shelf: Shelf) -> list[tuple[str, Cover, Knock]]:
         if cover.secret in here.team.links and not here.is_removed(cover.author, cover.device)
         if cover.author not in here.team.people or cover.device not in here.devices.get(cover.author, ())
     ]
+
+
+def is_late(team: Team, link: bytes, now: int) -> bool:
+    """Tell whether a link has merely expired, so that its knocks wait for an admin's command."""
+    until, is_suspended = team.links.get(link, (0, True))
+    return not is_suspended and is_within(until, KEPT_MS, now)
 
 
 def own_knocks(entries: Iterable[Entry], link: bytes, device: DeviceId) -> set[str]:

@@ -133,6 +133,13 @@ class Shelf:
             pack.entry.status is Status.OPEN and self.lacking(pack.entry) <= pack.entry.contents.erased.keys()
         )
 
+    def is_unread(self, file: File) -> bool:
+        """Tell whether a file is a former member's pack that may have the only copy of a record."""
+        author, device = file.cover.author, file.cover.device
+        if file.is_sound or file.entry.kind is not Kind.PACK or self.here.is_removed(author, device):
+            return False
+        return not self.has_taken(file)
+
     @cached_property
     def packs(self) -> list[File]:
         return self.current(Kind.PACK)

@@ -17,6 +17,8 @@ T = TypeVar("T")
 
 KEPT_MS = 30 * DAY_MS
 """Time for which a file waits for the machines that may need it. It outlasts a holiday."""
+UNREAD_MS = 90 * DAY_MS
+"""The same for work that may have no other copy: in a former member's pack, or in a place that was left."""
 TURN_MS = 10_000
 """For each member: the longest wait before work that any member could do."""
 PACK_BYTES = 4 * 1024 * 1024
@@ -108,8 +110,30 @@ def plan_letters(shelf: Shelf) -> list[LetterPlan]:
     return plans
 
 
-def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
-    """Post the records that no sound pack has, and replace packs (rules 6 to 8)."""
+def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
+    """Keep an admin's notices in a place that the team has left. Only present members can open them."""
+    here, log, move = shelf.here, shelf.log, shelf.here.team.mailbox_move
+    if move is None or not here.is_member or here.me not in here.team.admins:
+        return []
+    people = here.team.people
+    seats = [(one, seat.id) for one in people for seat, _ in log.seats(one)]
+    earlier = {one for one, seat in seats if log.knows(move, seat)}
+    guests = {one.cover.author for one in shelf.entries.values() if one.cover}
+    guests.update(one for one, seat in seats if not log.knows(seat, move))
+    plans, written = [], {one.cover.digest for one in shelf.own(Kind.NOTICE)}
+    for readers, heads in ((earlier, {move}), ((guests & people) - earlier, {move, *log.heads})):
+        keys = [key for person in sorted(readers) for key in _recipients(here, person)]
+        if keys and (digest := derive(b"digest", move, *keys)) not in written:
+            cover = here.make_cover(heads=heads, digest=digest)
+            plans.append(LetterPlan(Kind.NOTICE, cover, dict.fromkeys(keys, ())))
+    return plans
+
+
+def plan_posting(shelf: Shelf, *, has_turn: bool, limit: int | None = None) -> Posting:
+    """Post the records that no sound pack has, and replace packs (rules 6 to 8).
+
+    `limit` is the size of a full pack, if the storage has refused a larger one.
+    """
     here, held = shelf.here, shelf.here.held
     if not shelf.may_write or here.team.writing_tag is None:
         return Posting()
@@ -117,7 +141,7 @@ def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
     may_replace = here.takes_part and not here.is_paused
     standing = [one for one in shelf.packs if one.is_sound and (may_replace or one.name not in shelf.damaged)]
     unposted = wanted - posted_records(shelf, standing)
-    replacements = list(_replacements(shelf)) if may_replace else []
+    replacements = list(_replacements(shelf, limit)) if may_replace else []
     parts = sorted(
         one for one in wanted if held[one].is_here and any(map(shelf.needs_part, held[one].parts or ()))
     )
@@ -129,6 +153,10 @@ def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
         # An own record may be an erasure or a removal. Its consequences must be out before the lid closes.
         void = [one.entry.contents.records for one in shelf.packs if own and not one.is_sound]
         unposted, replacements = unposted & own.union(*void), replacements if own else []
+    for at, plan in enumerate(replacements):
+        if limit and sum(shelf.entries[name].size for name in plan.replaces) > limit:
+            unposted |= held.keys() & plan.records
+            replacements[at] = replace(plan, records=tuple(one for one in plan.records if one not in held))
     by_epoch = defaultdict(list)
     unposted = unposted.difference(*(one.records for one in replacements))
     for cid in filter(unposted.__contains__, held):
@@ -136,7 +164,7 @@ def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
     fresh = [
         PackPlan(epoch, tuple(some))
         for epoch, records in by_epoch.items()
-        for some in _in_packs(records, lambda one: held[one].size)
+        for some in _in_packs(records, lambda one: held[one].size, limit)
     ]
     return Posting([*fresh, *replacements], parts, waits)
 
@@ -178,7 +206,7 @@ def plan_deletions(shelf: Shelf) -> list[str]:
         entry, is_own = file.entry, file.cover.device == here.device
         is_old = here.now - entry.found >= KEPT_MS
         if not file.is_sound:
-            if entry.void_since and here.now - entry.void_since >= KEPT_MS:
+            if _void_for(shelf, file) >= (UNREAD_MS if shelf.is_unread(file) else KEPT_MS):
                 due.add(file.name)
         # The key of an own pack can be lost in a restore. Then no erasure would ever reach that pack.
         elif (
@@ -193,16 +221,20 @@ def plan_deletions(shelf: Shelf) -> list[str]:
             if entry.kind is Kind.PACK and not entry.missing_since:
                 due.update(ruined.intersection(file.cover.replaces))
     for entry in shelf.entries.values():
-        is_knock = entry.cover and entry.cover.secret in here.team.links
-        is_answered = entry.kind is Kind.KNOCK and entry.cover and entry.cover.device == here.device
-        if is_knock and (is_answered or here.now - entry.found >= KEPT_MS):
-            due.add(entry.name)
+        if entry.cover and (link := here.team.links.get(entry.cover.secret)):
+            is_answered = entry.kind is Kind.KNOCK and entry.cover.device == here.device
+            if is_answered or here.now - max(entry.found, link[0]) >= KEPT_MS:
+                due.add(entry.name)
     parts = {
         name for one in shelf.files.values() if not here.is_paused for name in one.entry.contents.erased_parts
     }
     if parts:
         parts.difference_update(*(one.parts for one in here.held.values() if one.parts))
     return list(filter(shelf.is_listed, [*sorted(parts), *sorted(due)]))
+
+
+def _void_for(shelf: Shelf, file: File) -> int:
+    return file.entry.void_since and shelf.here.now - file.entry.void_since
 
 
 def _postable(shelf: Shelf) -> set[Cid]:
@@ -219,7 +251,7 @@ def _postable(shelf: Shelf) -> set[Cid]:
     return {cid for cid, one in here.held.items() if here.takes_part or one.is_own} - hidden
 
 
-def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
+def _replacements(shelf: Shelf, limit: int | None) -> Iterator[PackPlan]:
     spoiled, small = defaultdict(list), defaultdict(list)
     packs = sorted(shelf.packs, key=lambda one: (one.cover.time, one.name))
     copies = set(_copies((one for one in packs if one.name not in shelf.damaged), shelf.here.now))
@@ -227,15 +259,17 @@ def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
         contents = pack.entry.contents
         if not pack.entry.is_readable(shelf.here.now) or contents.epoch not in shelf.here.team.epochs:
             continue
+        if shelf.is_unread(pack) and _void_for(shelf, pack) < KEPT_MS:
+            continue
         is_asked_for = pack.is_sound and pack.name in shelf.damaged
         if is_asked_for or any(one not in shelf.here.held for one in contents.erased):
             spoiled[contents.epoch].append(pack)
         elif pack.name in copies:
             yield PackPlan(contents.epoch, (), (pack.name,), contents.gone)
-        elif pack.is_sound and pack.entry.size < _SIZES[-1]:
+        elif pack.is_sound and pack.entry.size < min(_SIZES[-1], limit // MERGED if limit else PACK_BYTES):
             small[contents.epoch, pack.entry.size < _SIZES[0]].append(pack)
     for packs in spoiled.values():
-        yield from (_replacement(shelf, some) for some in _in_packs(packs, lambda one: one.entry.size))
+        yield from (_replacement(shelf, some) for some in _in_packs(packs, lambda one: one.entry.size, limit))
     for packs in small.values():
         for end in range(MERGED, len(packs) + 1, MERGED):
             yield _replacement(shelf, packs[end - MERGED : end])
@@ -269,11 +303,11 @@ def _replacement(shelf: Shelf, packs: Sequence[File]) -> PackPlan:
     )
 
 
-def _in_packs(things: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def _in_packs(things: Iterable[T], size_of: Callable[[T], int], limit: int | None) -> Iterator[list[T]]:
     some: list[T] = []
     total = 0
     for thing in things:
-        if some and (total + size_of(thing) > PACK_BYTES or len(some) == MOST_NAMED):
+        if some and (total + size_of(thing) > (limit or PACK_BYTES) or len(some) == MOST_NAMED):
             yield some
             some, total = [], 0
         some.append(thing)

@@ -97,6 +97,8 @@ class Mailbox:
     """Gives the circle a mailbox. `hint` tells members where it is; an empty one ends it."""
 
     hint: str
+    moves: bool = False
+    """The members must leave its former place. Release 0.5 reads that as an end."""
 
 
 @value_class
@@ -274,7 +276,11 @@ def _later_act(name: str, f: Fields) -> Act:
     if name == "reader_link":
         return ReaderLink(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
     if name == "mailbox":
-        return Mailbox(f.text("hint", HINT_BYTES, least=0))
+        hint = f.text("hint", HINT_BYTES, least=0)
+        with suppress(BadField):
+            if not hint:
+                return Mailbox(f.text("moved", HINT_BYTES), moves=True)
+        return Mailbox(hint)
     team = f.text("team", CHANGE_BYTES)
     return Follows(team) if is_circle_name(name_in(team) or "") else Merge()
 
@@ -304,8 +310,8 @@ def _fields(act: Act) -> dict[str, Value | None]:
             fields = {"act": "reader_link", "key": key, "until": until}
         case Follows(team):
             fields = {"act": "follows", "team": team}
-        case Mailbox(hint):
-            fields = {"act": "mailbox", "hint": hint}
+        case Mailbox(hint, moves):
+            fields = {"act": "mailbox", "hint": "" if moves else hint, "moved": hint if moves else None}
         case Lost(retraction, final):
             fields = {"act": "lost", "retraction": retraction.block, "final": final}
         case OldEpoch(tag, number):

@@ -93,6 +93,13 @@ class Team:
         return max(said, default=(None, None))[1]
 
     @cached_property
+    def mailbox_move(self) -> Cid | None:
+        """The last change that moved the mailbox."""
+        log = self.log
+        moves = (one.id for one, act in log.admin_acts(Mailbox) if act.moves and not log.is_void(one.id))
+        return max(moves, key=log.order, default=None)
+
+    @cached_property
     def removers(self) -> frozenset[AuthorId]:
         """The people who are or were admins."""
         return frozenset(

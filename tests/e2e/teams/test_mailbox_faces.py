@@ -89,7 +89,7 @@ def test_members_are_asked_for_the_place_and_a_removal_is_pending(people, drive,
     anna.publish("# Tail", "--to", "aero")
     assert anna.pkn("team", "mailbox", "aero", "--end")["hint"] is None
     settle(ROUND_SECONDS)
-    assert "1 page for aero: on this computer only" in anna.run("status").stderr
+    assert "1 page and 1 membership change for aero: on this computer only" in anna.run("status").stderr
 
 
 @pytest.mark.needs("rclone")

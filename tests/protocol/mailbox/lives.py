@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
-from pkn_protocol.mailbox import writing
+from pkn_protocol.mailbox import reading, writing
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS, MINUTE_MS
 from pkn_protocol.mailbox.files import Kind
 from pkn_protocol.records.ids import Cid
@@ -62,7 +62,7 @@ class Life(Cloud):
         self.now += DAY_MS
         ends &= self.calm()
         failed.update(self._check_members(), self._check_secrecy(), self._check_storage(is_late=False))
-        self.now += writing.KEPT_MS + DAY_MS
+        self.now += writing.UNREAD_MS + DAY_MS
         ends &= self.calm()
         return failed.union(
             self._check_storage(is_late=True), () if ends else ["reading or writing does not end"]
@@ -282,6 +282,8 @@ class Life(Cloud):
             files = [
                 one for one in self._listed() if one.log.circle == team.id and one.name not in self.damaged
             ]
+            unread = {one.name for one in reading.unread_packs(anna.shelf(team.id))}
+            files = [one for one in files if is_late or one.name not in unread]
             due = [one for one in files if is_late or (has_witness and anna.home.keys >= set(one.needs))]
             if any(one.id in gone for file in due for one in file.records):
                 yield "an erased record stays in the storage"

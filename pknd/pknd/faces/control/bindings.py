@@ -17,6 +17,7 @@ from pkn_protocol.control import (
     circles,
     collections,
     comments,
+    deliveries,
     device_removal,
     devices,
     discovering,
@@ -106,7 +107,8 @@ def _daemon(router: Router, to: Services) -> None:
 
     async def shut_down() -> status.Stopping:
         try:
-            return status.Stopping(True, os.getpid(), await to.network.deliveries.at_parting())
+            waiting = await to.network.deliveries.at_parting()
+            return status.Stopping(True, os.getpid(), waiting, tuple(to.network.mailboxes.troubles()))
         finally:
             to.stop()
 
@@ -349,6 +351,8 @@ def _network(router: Router, to: Services) -> None:
     bind(mailboxes.USE_MAILBOX, to.mailboxes.use)
     bind(mailboxes.STOP_MAILBOX, to.mailboxes.stop)
     bind(mailboxes.END_MAILBOX, to.mailboxes.end)
+    bind(mailboxes.DECIDE_GUEST, to.mailboxes.decide)
+    bind(deliveries.DELIVER, to.network.deliveries.deliver)
     bind(invitations.GIVE_UP_JOIN, lambda ref: to.network.joins.give_up(number_of("an invitation", ref)))
 
 

@@ -20,7 +20,7 @@ from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
-from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_WAITS
+from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
@@ -241,6 +241,7 @@ class Face:
             "stage_words": STAGE_WORDS,
             "admin_could_hide": ADMIN_COULD_HIDE,
             "guest_waits": GUEST_WAITS,
+            "guest_is_late": GUEST_IS_LATE,
             "marked": signs.marked,
             "hue": signs.hue,
             "drafted": services.library.drafts.items,

@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from pkn_protocol.channel.messages import MOST_HAVE
-from pkn_protocol.control.deliveries import LOCAL, MAILBOX, OWN_DEVICES, LastHeard, Undelivered
+from pkn_protocol.control.deliveries import (
+    LOCAL,
+    MAILBOX,
+    OWN_DEVICES,
+    LastHeard,
+    Undelivered,
+    UndeliveredList,
+)
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
@@ -23,17 +30,21 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import (
     Stage,
+    Tally,
     comment_stages,
     count_undelivered,
     linked_files,
     stages_of,
     waiting_stage,
 )
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.circle_members import changes_after
 from pknd.storage.store.social.peers import last_heard
+from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.store import Store
 
-SAFE = "safe"
+SAFE, FAILING = "safe", "failing"
 _NAMES: Mapping[int, str] = {Stage.LOCAL: LOCAL, Stage.OWN_DEVICES: OWN_DEVICES, Stage.MAILBOX: MAILBOX}
 _ASKING_SECONDS = 0.3
 _POSTING_SECONDS = 3.0
@@ -48,25 +59,32 @@ class PageStages(NamedTuple):
     text: str | None
     files: str | None
     comments: Mapping[str, str]
+    reason: str | None = None
 
 
 _DELIVERED = PageStages(None, None, {})
 
 
-class Deliveries:
-    """`post` runs a round of the mailbox of one circle, or of all."""
+class Carrier(Protocol):
+    """The mailboxes of this machine."""
 
+    async def flush(self, circle: str | None = None) -> None: ...
+    def troubles(self) -> list[str]: ...
+    def obstacle(self, audience: str, *, is_posted: bool = False) -> str | None: ...
+
+
+class Deliveries:
     def __init__(
         self,
         store: Store,
         people: CurrentView,
         network: Network,
         receipts: Receipts,
-        post: Callable[[str | None], Awaitable[None]],
+        mailboxes: Carrier,
     ) -> None:
-        self._post = post
+        self._mailboxes = mailboxes
         self._store, self._people, self._network, self._receipts = store, people, network, receipts
-        self._counts: list[tuple[str, int, int, int, int]] = []
+        self._counts: list[Tally] = []
         self._counted_at = self._staged_at = -1
         self._stage: Stage | None = None
 
@@ -74,15 +92,24 @@ class Deliveries:
         """Count what waits. This reads the store only after a change."""
         if (stamp := self._store.changes.count(*_TOPICS)) != self._counted_at and not self._store.is_damaged:
             self._counts, self._counted_at = await self._store.read(count_undelivered), stamp
-        return tuple(self._group(*row) for row in self._counts if self._has_readers(row[0]))
+        groups = (self._group(row) for row in self._counts if self._has_readers(row.audience))
+        return tuple(filter(_size, groups))
+
+    async def deliver(self) -> UndeliveredList:
+        """Count what waits, after a moment for the mailboxes."""
+        if any(not one.online and one.stage != MAILBOX for one in await self.undelivered()):
+            await self._post(None)
+        return UndeliveredList(await self.undelivered())
 
     async def stage_in_teams(self) -> str | None:
-        """Return the stage of the user's work for teams, SAFE, or None if that is not known.
+        """Return the stage of the user's work for teams, SAFE, FAILING, or None if that is not known.
 
         Each view asks, so this counts nothing.
         """
         if self._store.is_damaged:
             return None
+        if self._mailboxes.troubles():
+            return FAILING
         if (stamp := self._store.changes.count(*_TOPICS, Topic.PEOPLE)) != self._staged_at:
             work = partial(waiting_stage, audiences=self._people.view.circles)
             self._stage, self._staged_at = await self._store.read(work), stamp
@@ -107,7 +134,7 @@ class Deliveries:
 
     async def checked(self) -> tuple[Undelivered, ...]:
         """Count what waits, after asking the connected readers if one request can do that."""
-        sizes = (one.pages + one.files + one.comments for one in await self.undelivered() if one.online)
+        sizes = (_size(one) for one in await self.undelivered() if one.online)
         if 0 < sum(sizes) <= MOST_HAVE:
             await self._receipts.ask_all(_ASKING_SECONDS)
         return await self.undelivered()
@@ -116,11 +143,11 @@ class Deliveries:
         """Count what waits, after a moment for the texts that are on their way."""
 
         async def is_sent() -> bool:
-            return not any(one.online and (one.pages or one.comments) for one in await self.checked())
+            return not any(one.online and _size(one) > one.files for one in await self.checked())
 
         # A damaged store must not keep the daemon from ending. Every command tells of it.
         with suppress(DomainError):
-            await self._post(None)
+            await self._mailboxes.flush()
             await self._store.changes.until(is_sent, Topic.RECEIPTS, seconds=_PARTING_SECONDS)
             return await self.undelivered()
         return ()
@@ -140,16 +167,33 @@ class Deliveries:
         """Say where a new record is. With no reader connected, the mailbox first gets a moment."""
         stages, stamp = partial(stages_of, ids=[parse_cid(record)]), self._store.changes.count(Topic.RECEIPTS)
         if (found := await self._store.read(stages)) and not self._is_online(audience := found[0][2]):
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_POSTING_SECONDS):
-                    await self._post(audience)
+            await self._post(audience)
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             found = await self._store.read(stages)
         for _, kind, audience, stage in found:
             if self._has_readers(audience):
                 files, comments = int(kind == "file"), int(kind == "comment")
-                return self._group(audience, stage, 1 - files - comments, files, comments)
-        return None
+                return self._group(Tally(audience, stage, 1 - files - comments, files, comments))
+        return await self._of_private(record)
+
+    async def _of_private(self, record: str) -> Undelivered | None:
+        """Warn a user who may expect a mailbox to carry a private item to their other machine."""
+        me, reason = self._people.view.me, self._mailboxes.obstacle("private")
+        if reason is None or me in self._network.authors():
+            return None
+
+        def work(db: sqlite3.Connection) -> Undelivered | None:
+            held, removed = get(db, parse_cid(record)), removed_devices(db)
+            machines = sum((me, one) not in removed for one in devices_of(db, me))
+            is_meant = held and held.record.audience == "private" and machines > 1
+            return Undelivered("private", LOCAL, reason=reason) if is_meant else None
+
+        return await self._store.read(work)
+
+    async def _post(self, circle: str | None) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_POSTING_SECONDS):
+                await self._mailboxes.flush(circle)
 
     async def of_page(self, item: ItemDetail) -> PageStages:
         # An edited comment keeps the id of its first wording.
@@ -169,7 +213,11 @@ class Deliveries:
                 for time, to, stage in (comment_stages(db, own) if own else ())
                 if self._has_readers(to)
             }
-            return PageStages(_NAMES.get(text), _NAMES.get(files), comments)
+            held, is_posted = get(db, heads[0]) if text or files else None, (text or files) == Stage.MAILBOX
+            reason = (
+                self._mailboxes.obstacle(held.record.audience or "", is_posted=is_posted) if held else None
+            )
+            return PageStages(_NAMES.get(text), _NAMES.get(files), comments, reason)
 
         return await self._store.read(work)
 
@@ -177,10 +225,28 @@ class Deliveries:
         """Tell whether anybody waits. A team of one counts, since its invitations may be out."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    def _group(self, audience: str, stage: int, pages: int, files: int, comments: int) -> Undelivered:
+    def _group(self, tally: Tally) -> Undelivered:
+        audience, stage, pages, files, comments, deletions, changes = tally
         view, person = self._people.view, only_member(audience)
         label = audience_label(view, audience) if person is None else view.name(person)[0]
-        return Undelivered(label, _NAMES[stage], pages, files, comments, self._is_online(audience))
+        if not recipients(view, audience):
+            deletions = changes = 0
+        reason = self._mailboxes.obstacle(audience, is_posted=stage == Stage.MAILBOX)
+        return Undelivered(
+            label,
+            _NAMES[stage],
+            pages,
+            files,
+            comments,
+            self._is_online(audience),
+            deletions,
+            changes,
+            reason,
+        )
 
     def _is_online(self, audience: str) -> bool:
         return not recipients(self._people.view, audience).isdisjoint(self._network.authors())
+
+
+def _size(group: Undelivered) -> int:
+    return group.pages + group.files + group.comments + group.deletions + group.member_changes

@@ -217,6 +217,7 @@ class Joins:
             petname=saved.petname,
             ended=ended,
             mailbox=content.mailbox,
+            late=saved.text in knocks and content.expires <= self._env.now(),
             knocking=saved.text in knocks and inviter is None and ended is None,
             person=None
             if inviter is None or content.kind is Kind.CIRCLE

@@ -55,6 +55,7 @@ from pknd.storage.store.social.invitations import (
     remove_invitation,
     saved_invitations,
 )
+from pknd.storage.store.social.mailboxes import saved_mailboxes
 
 ANSWER_SECONDS = 20.0
 FIRST_PAUSE_SECONDS = 2.0
@@ -264,7 +265,7 @@ class Joining:
                 return
             raise
         if reply.state is not m.JoinState.ADMITTED:
-            await self._end(attempt, _REASONS[reply.state])
+            await self._end_unless_knocking(attempt, _REASONS[reply.state])
             return
         if content.kind is Kind.CIRCLE:
             if not await self._enter(attempt, connection, reply):
@@ -312,7 +313,7 @@ class Joining:
                 await dial_inviter(self._network, self._introducers.dial_through, named)
             await ask_all()
         if refusals and not attempt.is_over:
-            await self._end(attempt, refusals[0])
+            await self._end_unless_knocking(attempt, refusals[0])
         return attempt.is_over
 
     async def _enter(self, attempt: Attempt, connection: Connection, reply: m.Joined) -> bool:
@@ -378,6 +379,12 @@ class Joining:
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
+
+    async def _end_unless_knocking(self, attempt: Attempt, reason: str) -> None:
+        """A request in a mailbox outlasts its link, since an admin may still decide on it."""
+        knocks = {one.invitation for one in await self._env.store.read(saved_mailboxes)}
+        if reason != EXPIRED or attempt.saved.text not in knocks:
+            await self._end(attempt, reason)
 
     async def _end_at_rival(self, attempt: Attempt, rival: AnyCircle) -> None:
         attempt.rival, name = rival, full_circle_name(self._people.view, rival)

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
-from pknd.network.mailbox.box import Mailbox
-from pknd.network.mailbox.places.place import Failure, PlaceError
+from pkn_protocol.mailbox.moving import has_notice
+from pkn_protocol.mailbox.writing import KEPT_MS
+from pknd.network.mailbox.box import MOST_SHOWN, Mailbox
+from pknd.network.mailbox.places.place import Failure
 from pknd.network.mailbox.state import MailboxState
 from pknd.social.trust.view import PeopleView
 
@@ -18,16 +21,37 @@ _OFFLINE_MS = HOUR_MS
 
 
 def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int) -> Iterator[Alert]:
-    """Yield at most one alert about the storage, and one about removals."""
+    """Yield at most one alert about the storage, and those about people and large items."""
     if box.team and state.circle not in view.circles and not box.saved.invitation:
         return  # A former member is meant to lose the storage.
     mailbox = f"the mailbox of {state.name}" if state.name else "the invitation's mailbox"
     silence = now - max(state.last_receipt or 0, box.saved.since)
-    if problem := box.problem:
-        is_passing = isinstance(problem, PlaceError) and problem.kind is Failure.UNREACHABLE
-        if not is_passing or now - box.failing_since >= _OFFLINE_MS:
-            hint = problem.hint or "check the storage and your network"
-            yield Alert("mailbox-failing", f"{mailbox} does not work: {problem.message}", hint)
+    saved, team = box.saved, box.team
+    details = Notice("", NextStep(Step.SHOW_MAILBOX, {"circle": state.name}))
+    if guests := list(box.guests.values())[:MOST_SHOWN]:
+        names = ", ".join(f"“{one.name}”" for one in guests)
+        yield Alert(
+            "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
+        )
+    if team and team.mailbox_move and view.me in team.admins:
+        age = now - team.log[team.mailbox_move].time
+        if state.not_followed and age < KEPT_MS:
+            text = f"{mailbox} has moved, and still waits for {view.listed(state.not_followed)} to follow"
+            yield Alert("mailbox-moving", text, details)
+        if saved.left_at and saved.problem and age < SILENT_MS and not has_notice(team, box.entries):
+            text = f"the old place of {mailbox} has no notice of the move: {saved.problem}"
+            yield Alert("mailbox-move-untold", text, "tell the members of the new place yourself")
+    if saved.left_at:
+        return
+    if state.held_back:
+        more = ", like others" if state.held_back[1:] else ""
+        yield Alert("mailbox-too-large", f"{state.held_back[0]}{more}, and needs a connection", details)
+    if saved.problem and (saved.failure != Failure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_MS):
+        yield Alert(
+            "mailbox-failing",
+            f"{mailbox} {box.trouble}",
+            saved.advice or "check the storage and your network",
+        )
     elif state.halted_by:
         yield Alert(
             "mailbox-halted",

@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, Status, is_within
+from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, Entry, Status, is_within
+from pkn_protocol.mailbox.moving import followers, is_left
 from pkn_protocol.mailbox.receipts import has_lost_letter
+from pkn_protocol.mailbox.writing import UNREAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import read_entries
-from pknd.network.mailbox.large_files import fetch_parts
+from pknd.network.mailbox.large_files import fetch_parts, sealed_in
 from pknd.network.mailbox.letters import LetterReader, Opened
 from pknd.network.mailbox.places.addresses import open_place
 from pknd.network.mailbox.places.place import Failure, Place, PlaceError
@@ -28,7 +34,9 @@ from pknd.network.mailbox.storage import Storage
 from pknd.social.circles.confirmations import pending_removals
 from pknd.storage.keys.logins import read_login
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
 from pknd.storage.store.social.people import device_block
 
@@ -37,6 +45,9 @@ FLUSH_SECONDS = 10.0
 """A command waits so long for its round."""
 _GATHER_SECONDS = 0.5
 """Records that are written in a row share a pack."""
+_MOST_REFUSALS, _REFUSED_MS = 2, 6 * HOUR_MS
+"""Failed logins before a pause, and its length. A company locks an account after three to ten."""
+MOST_SHOWN = 20
 
 
 class Mailbox:
@@ -45,8 +56,7 @@ class Mailbox:
     def __init__(self, around: Surroundings, saved: SavedMailbox, place: Place | None = None) -> None:
         self._around, self._env, self._place = around, around.env, place
         self.saved = saved
-        self.problem: DomainError | None = None
-        self.failing_since = self.waits_until = 0
+        self.waits_until = 0
         self._last_round: int | None = None
         self._opened: tuple[Storage, Rounds] | None = None
         self._wake = self._env.store.changes.wakeup(Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE)
@@ -66,7 +76,43 @@ class Mailbox:
 
     @property
     def is_reading(self) -> bool:
-        return self._lock.locked() and self.problem is None
+        return self._lock.locked() and not self.saved.problem
+
+    @property
+    def entries(self) -> Collection[Entry]:
+        return self._opened[0].entries if self._opened else ()
+
+    @property
+    def guests(self) -> dict[AuthorId, LateGuest]:
+        found, blocked = self._opened[1].guests if self._opened else {}, self._around.people.view.blocked
+        return {person: one for person, one in found.items() if person not in blocked}
+
+    @property
+    def is_left(self) -> bool:
+        """Whether the team has moved away from this place."""
+        return bool(
+            self.saved.is_replaced or (self.team and is_left(self.team, self.entries, self.saved.move))
+        )
+
+    @property
+    def trouble(self) -> str | None:
+        """The reason for which nothing travels through this place now."""
+        if self.saved.left_at:
+            return "has moved, and this computer needs its new place"
+        if self.saved.problem:
+            return f"does not work: {self.saved.problem}"
+        return (
+            "does not count this computer as a member" if self._opened and self._opened[1].halted_by else None
+        )
+
+    @property
+    def _is_locked_out(self) -> bool:
+        saved = self.saved
+        waits = saved.left_at or is_within(saved.refused_at, _REFUSED_MS, self._env.now())
+        return saved.refusals >= _MOST_REFUSALS and bool(waits)
+
+    def held_back(self, circle: str) -> dict[Cid, str]:
+        return self._opened[1].held_back.get(circle, {}) if self._opened else {}
 
     def carries(self, circle: str | None) -> bool:
         return any(one.id == circle for one in self.teams)
@@ -99,7 +145,8 @@ class Mailbox:
             await self._place.close()
 
     async def read_letters(self) -> None:
-        """List the place, and learn the team's members from it. Raises DomainError."""
+        """Try the place, and learn the team's members from it. Raises DomainError."""
+        await (await self._open())[0].probe()
         await self._list()
         await self._read_letters()
 
@@ -109,25 +156,52 @@ class Mailbox:
         storage, rounds = await self._open()
         rounds.turn.wait(self._env.now(), REPOST_MS if any(one.cover for one in storage.entries) else 0)
 
+    async def retire(self) -> None:
+        """Go on reading a place that the team has left, while another one is in use."""
+        await self._change(
+            replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
+        )
+        await self.unmark()
+        self.hurry()
+
+    async def unmark(self) -> None:
+        """Take back the marks "put into the mailbox"."""
+        for circle in [one.id for one in self.teams]:
+            if waiting := await self._env.store.read(partial(undelivered_ids, circle=circle)):
+                await self._env.store.write(partial(note_posted, sealed=waiting, is_posted=False))
+
     async def fetch(self, held: Held) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
         with suppress(PlaceError):
-            return self._opened is not None and await fetch_parts(self._env, self._opened[0], held)
+            if self._opened and not self.saved.refusals:
+                return await fetch_parts(self._env, self._opened[0], held)
         return False
 
     async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
         await self.flush()
         async with self._lock:
-            await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
+            if not self._is_locked_out:
+                await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
+            elif await self._env.store.read(UNREAD_WORK.of(self.saved.number).get):
+                raise PlaceError(Failure.LOGIN, self.saved.problem)
+
+    async def decide(self, guest: AuthorId, *, admits: bool) -> None:
+        async with self._lock:
+            await (await self._open())[1].decide(self.teams[0], guest, admits=admits)
+        await self.flush()
 
     async def state(self) -> MailboxState:
         saved, view = self.saved, self._around.people.view
+        if saved.left_at and self.team:
+            return replace(unused_state(view, self.team), moved=True)
         pending = {person for _, some in await self._pending() for person in some.values()}
         state = replace(
             unused_state(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
             address=saved.address,
             last_round=self._last_round,
-            problem=self.problem.line() if self.problem else None,
+            problem=DomainError(ErrorCode.UNREACHABLE, saved.problem, saved.advice).line()
+            if saved.problem
+            else None,
             waits_until=self.waits_until or None,
             pending_removals=tuple(sorted(pending)),
             removal_vanished=bool(saved.removal_vanished and pending),
@@ -137,14 +211,32 @@ class Mailbox:
         storage, rounds = self._opened
         sizes = [one.size for one in storage.entries if not one.missing_since]
         halted_by = tuple(sorted(rounds.halted_by))
+        if (team := self.team) and team.mailbox_move:
+            others, there = team.people - {view.me}, followers(team, storage.entries)
+            state = replace(state, followed=tuple(others & there), not_followed=tuple(others - there))
         return replace(
-            state, files=len(sizes), bytes=sum(sizes), halted_by=halted_by, last_receipt=rounds.last_receipt
+            state,
+            files=len(sizes),
+            bytes=sum(sizes),
+            halted_by=halted_by,
+            last_receipt=rounds.last_receipt,
+            unreadable=len(storage.unreadable()),
+            held_back=await self._env.store.read(self._name_held_back),
         )
+
+    def _name_held_back(self, db: sqlite3.Connection) -> tuple[str, ...]:
+        return tuple(
+            f'"{held.record.body.title}" {reasons[cid]}'
+            for team in self.teams
+            if (reasons := self.held_back(team.id))
+            for cid in sorted(undelivered_ids(db, team.id) & reasons.keys())[:MOST_SHOWN]
+            if (held := sealed_in(db, cid)) and isinstance(held.record.body, Item)
+        )[:MOST_SHOWN]
 
     async def _rest(self, stamp: object) -> None:
         """Wait a minute, or until the team has something new or work is due."""
         env = self._env
-        due = None if self.problem or not self._opened else self.waits_until or self._opened[1].again_at
+        due = None if self.saved.problem or not self._opened else self.waits_until or self._opened[1].again_at
         seconds = ROUND_SECONDS if due is None else min(ROUND_SECONDS, max(due - env.now(), 100) / 1000)
         until = env.monotonic() + seconds
         while not self._hurried.is_set() and await self._wake.wait(until - env.monotonic()):
@@ -153,14 +245,19 @@ class Mailbox:
                 return
 
     async def _try_round(self, stamp: object) -> bool:
+        if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_MS:
+            return False
         problem: DomainError | None
         try:
             storage, _ = await self._open()
+            if self._is_locked_out:
+                await self._note_move()
+                return not (self.team and self.team.mailbox == "")
             try:
                 goes_on = await self._round(stamp)
             finally:
                 await storage.save(self.saved.number)
-            problem, self._last_round = next(iter(storage.failures.values()), None), self._env.now()
+            problem, self._last_round = storage.problem(), self._env.now()
         except DomainError as error:
             is_passing = not isinstance(error, PlaceError) or error.kind is Failure.UNREACHABLE
             problem, goes_on = error, is_passing or not (self.team and self.team.mailbox == "")
@@ -170,11 +267,41 @@ class Mailbox:
                 DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log"),
                 True,
             )
-        if problem and not self.problem:
-            self.failing_since = self._env.now()
-            log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
-        self.problem = problem
+        await self._note_health(problem)
+        await self._note_move()
         return goes_on
+
+    async def _note_health(self, problem: DomainError | None) -> None:
+        saved, now = self.saved, self._env.now()
+        if problem is None:
+            await self._change(replace(saved, failing_since=0, failure="", problem="", advice="", refusals=0))
+            return
+        if not saved.problem:
+            log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
+        kind = problem.kind.value if isinstance(problem, PlaceError) else ""
+        if kind == Failure.LOGIN:
+            saved = replace(saved, refusals=saved.refusals + 1, refused_at=now)
+        since = min(saved.failing_since or now, now)
+        await self._change(
+            replace(
+                saved,
+                failing_since=since,
+                failure=kind,
+                problem=problem.message,
+                advice=str(problem.hint or ""),
+            )
+        )
+        if kind == Failure.GONE and not saved.left_at:
+            await self.unmark()
+
+    async def _note_move(self) -> None:
+        if not self.is_left:
+            await self._change(
+                replace(self.saved, left_at=0, move=self.team.mailbox_move if self.team else None)
+            )
+        elif not self.saved.left_at:
+            await self._change(replace(self.saved, left_at=self._env.now()))
+            await self.unmark()
 
     async def _round(self, stamp: object) -> bool:
         (storage, rounds), began = await self._open(), self._env.now()
@@ -197,10 +324,10 @@ class Mailbox:
             await self._change(replace(self.saved, invitation=None))
         if self.team is None or self.team.mailbox is None:
             return True
-        if not self.team.mailbox:
-            await rounds.write_last_letter(self.team)
+        teams = self.teams
+        await rounds.run(teams, self.saved.number, began=began, is_left=self.is_left)
+        if not teams[0].mailbox:
             return False
-        await rounds.run(self.teams, began=began)
         retries = any(one.failed and one.status is not Status.RUINED for one in storage.entries)
         if not (rounds.again_at or storage.catalogue.changed or retries):
             self._planned = stamp, began
@@ -237,9 +364,9 @@ class Mailbox:
         return self.saved.circle
 
     async def _change(self, saved: SavedMailbox) -> None:
-        if saved != self.saved and saved.number:
+        before, self.saved = self.saved, saved
+        if saved != before and saved.number:
             await self._env.store.write(lambda db: save_mailbox(db, saved))
-        self.saved = saved
 
     async def _pending(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
         me, teams = self._env.keys.author, self.teams

@@ -21,7 +21,7 @@ from pkn_protocol.mailbox.reading import (
     order_letters,
 )
 from pkn_protocol.mailbox.shelf import Shelf
-from pkn_protocol.mailbox.writing import LetterPlan, plan_letters
+from pkn_protocol.mailbox.writing import LetterPlan, plan_letters, plan_move_notices
 from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Profile, Record
 from pkn_protocol.teams.changes import Change, verified_changes
@@ -164,8 +164,10 @@ class LetterReader:
             one.entry = replace(one.entry, is_taken=has_given_all(here, one.cover, one.secrets))
 
 
-async def write_letters(around: Surroundings, storage: Storage, shelf: Shelf) -> None:
-    for plan in await asyncio.to_thread(plan_letters, shelf):
+async def write_letters(
+    around: Surroundings, storage: Storage, shelf: Shelf, *, is_left: bool = False
+) -> None:
+    for plan in await asyncio.to_thread(plan_move_notices if is_left else plan_letters, shelf):
         letter, keys = await around.env.store.read(partial(_compose, team=shelf.here.team, plan=plan))
         seal = partial(seal_letter, plan.kind, plan.cover, letter, keys)
         storage.catalogue.put(await storage.write(plan.kind, plan.cover, seal))

@@ -21,9 +21,10 @@ from pkn_protocol.records.circles import EpochKey, open_sealed
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.fields import TooNew
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES, stored_size
 from pkn_protocol.teams.team import Team
+from pknd.network.mailbox.places.place import Failure, PlaceError
 from pknd.network.mailbox.standpoints import epoch_secrets, payload_of, read_membership
 from pknd.network.mailbox.state import Surroundings
 from pknd.network.mailbox.storage import Storage
@@ -37,6 +38,15 @@ from pknd.storage.store.social.teams import team_of
 
 _AT_ONCE = 4
 """Packs that are read side by side, to hide a server's delay and to use a second core."""
+
+
+class Unread(NamedTuple):
+    """Only a new item has a `title`: that of a held one may be erased."""
+
+    author: AuthorId
+    kind: str
+    item: Cid
+    title: str
 
 
 class _Opened(NamedTuple):
@@ -73,17 +83,36 @@ class Packs:
                 if result is not None:
                     raise result
 
-    async def take_unread(self, entry: Entry, author: AuthorId) -> None:
-        """Take a former member's own records from one of their packs."""
-        if found := await self._storage.open(entry, self._open):
-            await self._take(found[1], {author})
+    async def take_unread(self, entry: Entry, authors: Collection[AuthorId]) -> None:
+        """Take the records of some former members from a void pack. Raises PlaceError."""
+        if not (found := await self._storage.open(entry, self._open)):
+            raise PlaceError(
+                Failure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
+            )
+        await self._take(found[1], authors)
+
+    async def list_unread(self, entry: Entry) -> dict[Cid, Unread] | None:
+        """Describe the records of a pack that are not held; None if it cannot be fetched now."""
+        if not (found := await self._storage.open(entry, self._open)):
+            return None
+        _, _, absent = await self._store.read(partial(_sift, pack=found[1]))
+        return {
+            outer.id: Unread(
+                one.author,
+                one.kind,
+                one.item_id,
+                one.body.title if isinstance(one.body, Item) and not one.item else "",
+            )
+            for outer, one in absent
+        }
 
     async def write(self, here: Standpoint, plan: PackPlan, unreadable: set[Cid]) -> None:
         """Write a pack, unless one that it replaces cannot be fetched now."""
         storage, wanted = self._storage, set(plan.records)
         old = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
-        filled = {cid for one in old for cid in one.contents.filled} if old else wanted
+        filled = {cid for one in old for cid in one.contents.filled}
+        filled.update(one for one in wanted if not old and here.held[one].is_here)
         # A replaced pack could name a record of another epoch.
         held = [one for one in plan.records if one in here.held and here.held[one].epoch == plan.epoch]
         records = await self._store.read(lambda db: self._collect(db, held, filled, unreadable))
@@ -123,6 +152,8 @@ class Packs:
         entry, pack = found
         if may_take(pack.here, pack.cover):
             await self._take(pack, pack.here.team.people | pack.here.team.former)
+        elif pack.here.is_member and pack.here.takes_part:
+            await self._take_payloads(pack)
         records, lacking, absent = await self._store.read(partial(_sift, pack=pack))
         contents = _contents(pack.key.tag, records, pack.gone)
         if absent:
@@ -143,6 +174,9 @@ class Packs:
             )
 
         await self._around.sync.take_posted([block for block, _ in pack.records.values()], authors, belongs)
+        await self._take_payloads(pack)
+
+    async def _take_payloads(self, pack: _Opened) -> None:
         found = await self._store.read(partial(_missing_payloads, pack=pack))
         if found and not await self._around.room.has_room(sum(len(block) for _, _, block in found)):
             found = [one for one in found if one[1] == pack.here.me]

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.mailbox.files import Kind
 from pkn_protocol.mailbox.reading import cover_secrets, packs_to_retry, parts_to_fetch, unread_packs
 from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
@@ -17,15 +19,21 @@ from pknd.base.version import AGENT
 from pknd.network.mailbox.evidence import note_deliveries, note_members
 from pknd.network.mailbox.large_files import post_parts, sealed_in
 from pknd.network.mailbox.letters import write_letters
-from pknd.network.mailbox.packs import Packs
-from pknd.network.mailbox.seats import answer_requests
+from pknd.network.mailbox.packs import Packs, Unread
+from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.seats import answer_requests, late_guests
 from pknd.network.mailbox.standpoints import read_standpoint
 from pknd.network.mailbox.state import Surroundings
 from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.uploads import UploadLimit
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.former_members import DELETING_KINDS
+from pknd.storage.store.settings import UNREAD_WORK
 
 _FILES_SECONDS = 10.0
 """After so long, further large files wait for the next round, so that pages do not."""
+_MOST_UNREAD = 1000
+"""Records of one circle that its admin is shown. A former member must not fill the store with them."""
 
 
 class Rounds:
@@ -37,15 +45,22 @@ class Rounds:
         """The time at which work is due that the last round has left."""
         self.halted_by: frozenset[AuthorId] = frozenset()
         self.last_receipt: int | None = None
+        self._limit = UploadLimit()
+        self._unread: dict[str, dict[Cid, Unread]] = {}
+        self._accepted: set[Cid] = set()
+        """The store may refuse an accepted record, which then needs no further decision."""
+        self.held_back: dict[str, dict[Cid, str]] = {}
+        self.guests: dict[AuthorId, LateGuest] = {}
 
-    async def run(self, teams: Sequence[Team], *, began: int) -> None:
+    async def run(self, teams: Sequence[Team], number: int, *, began: int, is_left: bool) -> None:
         """Read all before anything is written: a full storage must still deliver."""
         storage, has_turn = self._storage, self.turn.has_come(began)
+        self._limit.expire(began)
         await storage.read_messages(cover_secrets(teams))
         await (await self._packs(teams)).read_new()
         packs = await self._packs(teams)
         views = self._env.store.changes.count(Topic.PEOPLE)
-        heres = [await self._read(team, packs) for team in teams]
+        heres = [await self._read(team, packs, is_left=is_left) for team in teams]
         shelves = list(map(self._shelf, heres))
         self.halted_by = frozenset[AuthorId]().union(
             *(one.halted_by for one in shelves if one.here.is_member)
@@ -54,9 +69,49 @@ class Rounds:
         await self._around.changes.keep_up()
         if views != self._env.store.changes.count(Topic.PEOPLE):
             heres = [await self._standpoint(team) for team in teams]
+        await self._note_unread(heres, packs, number)
+        self.guests = late_guests(self._shelf(heres[0]))
+        if heres[0].team.mailbox_move != teams[0].mailbox_move:
+            self.again_at = self._env.now()  # The place must be judged again.
+        elif is_left or not teams[0].mailbox:
+            await write_letters(self._around, storage, self._shelf(heres[0]), is_left=is_left)
+            await self._move_files(heres, [Posting()] * len(heres))
+        else:
+            await self._post(heres, packs, began=began, has_turn=has_turn)
+
+    async def take_unread(self, team: Team, people: Collection[AuthorId]) -> None:
+        packs, shelf = await self._packs([team]), self._shelf(await self._standpoint(team))
+        for file in unread_packs(shelf):
+            theirs = {cid for cid, one in self._unread.get(file.name, {}).items() if one.author in people}
+            if theirs or file.cover.author in people:
+                await packs.take_unread(file.entry, people)
+                self._accepted |= theirs
+
+    async def decide(self, team: Team, guest: AuthorId, *, admits: bool) -> None:
+        await answer_requests(
+            self._around, self._storage, self._shelf(await self._standpoint(team)), {guest: admits}
+        )
+        self.guests.pop(guest, None)
+
+    async def _note_unread(self, heres: Sequence[Standpoint], packs: Packs, number: int) -> None:
+        """Tell the store which work of former members waits here for the user's decision."""
+        rows, known, self._unread = list[list[object]](), self._unread, {}
+        for here in heres:
+            waiting: dict[Cid, Unread] = {}
+            for name, entry, _, _ in unread_packs(self._shelf(here)) if here.me in here.team.admins else ():
+                if (found := known[name] if name in known else await packs.list_unread(entry)) is not None:
+                    self._unread[name] = found
+                    settled = self._accepted.union(entry.contents.erased)
+                    waiting |= {cid: found[cid] for cid in found.keys() - settled if cid not in here.held}
+            first = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
+            rows += ([here.team.id, cid, *waiting[cid]] for cid in first[:_MOST_UNREAD])
+        if rows != (await self._env.store.read(UNREAD_WORK.of(number).get) or []):
+            await self._env.store.write(lambda db: UNREAD_WORK.of(number).put(db, rows))
+
+    async def _post(self, heres: Sequence[Standpoint], packs: Packs, *, began: int, has_turn: bool) -> None:
         try:
             postings = [await self._write(here, packs, has_turn=has_turn) for here in heres]
-            waits, members = any(one.waits for one in postings), len(teams[0].people)
+            waits, members = any(one.waits for one in postings), len(heres[0].team.people)
             if await self._move_files(heres, postings):
                 self.again_at = self.turn.follow(
                     began, waits=waits, members=members, chance=self._env.chance()
@@ -66,16 +121,11 @@ class Rounds:
         finally:
             for here in heres:
                 await note_deliveries(self._env, self._shelf(here))
+            self.held_back = await self._env.store.read(
+                lambda db: {one.team.id: dict(self._limit.held_back(db, one)) for one in heres}
+            )
 
-    async def write_last_letter(self, team: Team) -> None:
-        await write_letters(self._around, self._storage, self._shelf(await self._standpoint(team)))
-
-    async def take_unread(self, team: Team, people: Collection[AuthorId]) -> None:
-        packs, shelf = await self._packs([team]), self._shelf(await self._standpoint(team))
-        for file in unread_packs(shelf, people):
-            await packs.take_unread(file.entry, file.cover.author)
-
-    async def _read(self, team: Team, packs: Packs) -> Standpoint:
+    async def _read(self, team: Team, packs: Packs, *, is_left: bool) -> Standpoint:
         here = await self._standpoint(team)
         if again := await asyncio.to_thread(packs_to_retry, self._shelf(here)):
             await packs.read(again)
@@ -83,7 +133,8 @@ class Rounds:
         for entry in mark_void(self._shelf(here)):
             self._storage.catalogue.put(entry)
         shelf = self._shelf(here)
-        await self._env.store.write(lambda db: note_members(db, self._env, shelf))
+        if not is_left:
+            await self._env.store.write(lambda db: note_members(db, self._env, shelf))
         await answer_requests(self._around, self._storage, shelf)
         return here
 
@@ -91,12 +142,34 @@ class Rounds:
         storage = self._storage
         await storage.delete(await asyncio.to_thread(plan_deletions, self._shelf(here)))
         await write_letters(self._around, storage, self._shelf(here))
-        posting = await asyncio.to_thread(plan_posting, self._shelf(here), has_turn=has_turn)
-        for plan in posting.packs:
-            await packs.write(here, plan, self._unreadable)
+        while (posting := await self._write_packs(here, packs, has_turn=has_turn)) is None:
+            here = replace(here, held=(await self._standpoint(here.team)).held)
         if receipt := await asyncio.to_thread(plan_receipt, self._shelf(here), AGENT):
             await storage.post_message(Kind.RECEIPT, *receipt)
         return posting
+
+    async def _write_packs(self, here: Standpoint, packs: Packs, *, has_turn: bool) -> Posting | None:
+        """Return None if the storage has refused a size, and smaller packs must be planned."""
+        posting = await asyncio.to_thread(
+            plan_posting, self._shelf(here), has_turn=has_turn, limit=self._limit.pack_bytes
+        )
+        for plan in posting.packs:
+            try:
+                await packs.write(here, plan, self._unreadable)
+            except PlaceError as error:
+                if error.kind is Failure.TOO_LARGE and self._limit.narrow(here, plan):
+                    return None
+                raise
+        return posting
+
+    async def _write_parts(self, here: Standpoint, sealed: Cid) -> None:
+        try:
+            if not await post_parts(self._env, self._storage, self._shelf(here), sealed):
+                self._unreadable.add(sealed)
+        except PlaceError as error:
+            if error.kind is not Failure.TOO_LARGE:
+                raise
+            self._limit.refused.add(sealed)
 
     async def _move_files(self, heres: Sequence[Standpoint], postings: Sequence[Posting]) -> bool:
         """Fetch and post large payloads. Return whether the time was enough for all."""
@@ -109,10 +182,8 @@ class Rounds:
         is_done, until = env.monotonic() < until, env.monotonic() + _FILES_SECONDS
         for here, posting in zip(heres, postings, strict=True):
             for cid in posting.parts:
-                if env.monotonic() < until and not await post_parts(
-                    env, self._storage, self._shelf(here), cid
-                ):
-                    self._unreadable.add(cid)
+                if env.monotonic() < until:
+                    await self._write_parts(here, cid)
         return is_done and env.monotonic() < until
 
     async def _packs(self, teams: Sequence[Team]) -> Packs:
@@ -120,7 +191,7 @@ class Rounds:
 
     async def _standpoint(self, team: Team) -> Standpoint:
         return await self._env.store.read(
-            lambda db: read_standpoint(db, self._around, team, self._unreadable)
+            lambda db: read_standpoint(db, self._around, team, self._unreadable | self._limit.refused)
         )
 
     def _shelf(self, here: Standpoint) -> Shelf:

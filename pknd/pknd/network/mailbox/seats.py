@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.mailbox.bodies import FINAL_STATES, Knock, Refusal, make_knock
 from pkn_protocol.mailbox.files import Cover, Kind
-from pkn_protocol.mailbox.receipts import leavers, open_knocks, own_knocks
+from pkn_protocol.mailbox.receipts import is_late, leavers, open_knocks, own_knocks
 from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.mailbox.writing import KEPT_MS
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -23,6 +25,7 @@ from pknd.network.mailbox.letters import Opened
 from pknd.network.mailbox.state import Surroundings
 from pknd.network.mailbox.storage import Storage
 from pknd.social.circles.continuations import follow
+from pknd.social.circles.returns import needs_admin
 from pknd.social.circles.seats import admit_guest, let_leave
 from pknd.social.circles.team_membership import Decision
 from pknd.storage.store.records.ingest import ingest
@@ -106,12 +109,33 @@ async def knock(around: Surroundings, storage: Storage, mailbox: SavedMailbox) -
     return True
 
 
-async def answer_requests(around: Surroundings, storage: Storage, shelf: Shelf) -> None:
+def late_guests(shelf: Shelf) -> dict[AuthorId, LateGuest]:
+    """Find the newcomers who wait for this admin's command, since their link has expired."""
+    team = shelf.here.team
+    return {
+        cover.author: LateGuest(did_key(cover.author), said.name, team.links[cover.secret][0] + KEPT_MS)
+        for _, cover, said in open_knocks(shelf)
+        if is_late(team, cover.secret, shelf.here.now)
+        if cover.author not in team.people and not needs_admin(team, cover.author)
+    }
+
+
+async def answer_requests(
+    around: Surroundings, storage: Storage, shelf: Shelf, decided: Mapping[AuthorId, bool] = {}
+) -> None:
     """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
     env, here, is_changed, records = around.env, shelf.here, False, list[Record]()
 
     def admit(db: sqlite3.Connection, cover: Cover, said: Knock) -> Decision:
-        decision = admit_guest(db, env, here.team.id, cover.secret, cover.author, said.name)
+        guest, team = cover.author, team_of(db, here.team.id) or here.team
+        may_wait = is_late(team, cover.secret, env.now())
+        if may_wait and guest in team.people:
+            decision: Decision = JoinState.ADMITTED, None
+        elif may_wait and guest not in decided and not needs_admin(team, guest):
+            decision = JoinState.NOT_NOW, None
+        else:
+            is_excused = may_wait and decided.get(guest, True)
+            decision = admit_guest(db, env, team.id, cover.secret, guest, said.name, is_excused=is_excused)
         if decision[0] is JoinState.ADMITTED:
             ingest(db, decode_record(said.device_record), now=env.now())
         return decision

@@ -11,9 +11,12 @@ from pathlib import Path
 
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.mailboxes import GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.text import write_invitation
+from pkn_protocol.mailbox.files import Kind as FileKind
+from pkn_protocol.mailbox.moving import is_left
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams import changes as acts
 from pkn_protocol.teams.sections import followed_team
@@ -22,16 +25,15 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.mailbox.alerts import mailbox_alerts
-from pknd.network.mailbox.box import ROUND_SECONDS, Mailbox
+from pknd.network.mailbox.box import MOST_SHOWN, ROUND_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
 from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
 from pknd.social.circles.commands import stored
 from pknd.social.circles.membership import find_own_circle, membership
-from pknd.social.circles.team_membership import conflict
+from pknd.social.circles.team_membership import conflict, question
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called, find_circle
 from pknd.storage.keys.logins import Login, keep_login, read_login
-from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 
@@ -58,13 +60,45 @@ class MailboxService:
         for box in self.boxes:
             await box.close()
 
+    @property
+    def named(self) -> list[Mailbox]:
+        """Each team's latest place. The others are only read."""
+        return [one for one in self.boxes if not one.saved.is_replaced]
+
+    def places_of(self, box: Mailbox) -> list[Mailbox]:
+        return [one for one in self.boxes if one is box or _is_same_team(one.saved, box.saved)]
+
+    async def state(self, box: Mailbox) -> MailboxState:
+        guests = {guest.id: guest for one in self.places_of(box) for guest in one.guests.values()}
+        return replace(await box.state(), guests=tuple(guests.values())[:MOST_SHOWN])
+
+    async def decide(self, ref: str, decision: GuestDecision) -> None:
+        circle = find_own_circle(self._people.view, ref)
+        boxes = [one for one in self.boxes if one.saved.circle == circle.id]
+        await asyncio.gather(*(one.flush() for one in boxes))
+        found = [
+            (box, person)
+            for box in boxes
+            for person, guest in box.guests.items()
+            if decision.guest == guest.id or decision.guest.casefold() == guest.name.casefold()
+        ]
+        if (number := len({person for _, person in found})) != 1:
+            raise conflict(
+                f'{number or "no"} requests to join match "{decision.guest}"',
+                "give the id that the mailbox shows",
+            )
+        for box, person in found:
+            await box.decide(person, admits=decision.admit)
+            if decision.admit and person not in self._people.view.members(circle.id):
+                raise conflict(f"{circle.name} is full, or the link was withdrawn", "the guest was refused")
+
     def find(self, ref: str) -> Mailbox | None:
         if (circle := self._known_circle(ref)) is None:
             return next(
                 (one for one in self.boxes if ref and one.saved.name.casefold() == ref.casefold()), None
             )
         return next(
-            (one for one in self.boxes if one.saved.circle == (followed_team(circle) or circle.id)), None
+            (one for one in self.named if one.saved.circle == (followed_team(circle) or circle.id)), None
         )
 
     async def alerts(self) -> list[Alert]:
@@ -74,7 +108,9 @@ class MailboxService:
             for alert in mailbox_alerts(box, await box.state(), self._people.view, self._env.now())
         ]
 
-    async def use(self, ref: str, address: str, login: Login | None, hint: str | None) -> MailboxState:
+    async def use(
+        self, ref: str, address: str, login: Login | None, hint: str | None, *, yes: bool
+    ) -> MailboxState:
         circle, me = self._known_circle(ref), self._env.keys.author
         _check_team(circle)
         if hint is not None:
@@ -95,13 +131,42 @@ class MailboxService:
                     f'you are in no team "{ref}", neither here nor in "{box.saved.address}"',
                     "check the name, and that the place has finished syncing; a newcomer needs an invitation",
                 )
+            moves = bool(said) and self._judge_place(box, is_new_hint=hint not in (None, said), yes=yes)
             if circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
                 if me not in circle.admins:
                     admins = self._people.view.listed(circle.admins, " or ") or "an admin"
                     raise conflict(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
-                await self._write_act(circle, hint or _usual_hint(box.saved.address))
-        await box.flush()
-        return await box.state()
+                await self._write_act(circle, hint or _usual_hint(box.saved.address), moves=moves)
+            box.saved = replace(box.saved, move=box.team.mailbox_move if box.team else None)
+        await asyncio.gather(*(one.flush() for one in self.places_of(box)))
+        return await self.state(box)
+
+    def _judge_place(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
+        """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
+        team, address = box.teams[0], box.saved.address
+        old = next((one for one in self.named if one.saved.circle == team.id), None)
+        is_in_use = old is not None and not old.is_left
+        if old and is_in_use and old.saved.address == address:
+            return False
+        covers = [one.cover for one in box.entries if one.kind is FileKind.LETTER and one.lock]
+        is_ours = any(one and one.secret in team.log for one in covers)
+        if covers and not is_ours and not yes:
+            raise question(
+                f'"{address}" has the mailbox of another team', f"that of {team.name} is: {team.mailbox}"
+            )
+        if is_new_hint:
+            return is_in_use or box.is_left or not is_ours
+        if is_left(team, box.entries, team.mailbox_move):
+            raise conflict(
+                f'the mailbox of {team.name} has moved away from "{address}"',
+                f"name its new place: {team.mailbox}",
+            )
+        if (box.is_left or (old and not is_ours)) and not yes:
+            raise question(
+                f'"{address}" has no current file of {team.name}, so the members may not look there',
+                "let it finish syncing; an admin moves the mailbox by giving a new hint too",
+            )
+        return False
 
     async def join(self, request: shapes.JoinRequest, address: str, login: Login | None) -> shapes.Joining:
         link = checked_invitation(request.invitation)
@@ -120,7 +185,8 @@ class MailboxService:
             if (box := self.find(ref)) is None:
                 return unused_state(self._people.view, find_circle(self._people.view, ref))
             _check_team(self._known_circle(ref))
-            await self._remove(box)
+            for one in self.places_of(box):
+                await self._remove(one)
         return unused_state(self._people.view, box.team) if box.team else MailboxState(None, ref)
 
     async def end(self, ref: str) -> MailboxState:
@@ -152,8 +218,10 @@ class MailboxService:
                 await place.create()
                 await box.read_letters()
                 yield box
-                for old in [one for one in self.boxes if _is_same_team(one.saved, box.saved)]:
-                    await self._remove(old)
+                for old in self.places_of(box):
+                    await (
+                        old.retire() if old.is_left and old.saved.address != address else self._remove(old)
+                    )
                 await asyncio.to_thread(keep_login, keys, address, login)
                 await box.begin()
             except BaseException:
@@ -174,27 +242,26 @@ class MailboxService:
             task.cancel()
             await asyncio.wait([task])
         await box.close()
-        carried = list(filter(box.carries, self._people.view.circles))
-
-        def forget(db: sqlite3.Connection) -> None:
-            remove_mailbox(db, box.saved.number)
-            for circle in carried:
-                note_posted(db, undelivered_ids(db, circle), is_posted=False)
-
-        await self._env.store.write(forget)
+        if not box.saved.is_replaced:
+            await box.unmark()
+        await self._env.store.write(lambda db: remove_mailbox(db, box.saved.number))
         if all(one.saved.address != box.saved.address for one in self.boxes):
             await asyncio.to_thread(keep_login, self._around.keys_folder, box.saved.address, None)
         if not self.boxes:
             self._around.fetcher.from_mailbox = None
 
     async def _fetch(self, held: Held) -> bool:
-        box = next((one for one in self.boxes if one.carries(held.record.audience)), None)
-        return box is not None and await box.fetch(held)
+        for box in list(reversed(self.boxes)):
+            if box.carries(held.record.audience) and await box.fetch(held):
+                return True
+        return False
 
-    async def _write_act(self, circle: AnyCircle, hint: str) -> None:
+    async def _write_act(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
+        move = [acts.Mailbox(hint, moves=True)] if moves else []
+
         def work(db: sqlite3.Connection) -> list[Record]:
             membership(stored(db, circle)).as_team(db, self._env)
-            return TeamWriter(db, self._env, circle.id).finish(acts.Mailbox(hint))
+            return TeamWriter(db, self._env, circle.id).finish(*move, acts.Mailbox(hint))
 
         await self._people.circles_changed(await self._env.store.write(work))
 

@@ -31,7 +31,8 @@ _MOST_RECORDS = 64
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
     """List a team, then its sections."""
-    return [one for one in view.teams.values() if circle and circle in (one.id, one.follows)]
+    teams = (one for one in view.teams.values() if circle and circle in (one.id, one.follows))
+    return sorted(teams, key=lambda one: one.id != circle)
 
 
 def read_membership(db: sqlite3.Connection, around: Surroundings, known: Team) -> Standpoint:

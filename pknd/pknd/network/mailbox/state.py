@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, Team
@@ -41,6 +42,12 @@ class MailboxState:
     last_receipt: int | None = None
     pending_removals: tuple[AuthorId, ...] = ()
     removal_vanished: bool = False
+    moved: bool = False
+    followed: tuple[AuthorId, ...] = ()
+    not_followed: tuple[AuthorId, ...] = ()
+    unreadable: int = 0
+    held_back: tuple[str, ...] = ()
+    guests: tuple[LateGuest, ...] = ()
 
 
 @value_class

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from dataclasses import replace
 from typing import TypeVar
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.bodies import Message, read_message, write_message
-from pkn_protocol.mailbox.catalogue import Catalogue, Entry, Status
+from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, Entry, Status, is_within
 from pkn_protocol.mailbox.files import FILE_BYTES, BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
 from pkn_protocol.mailbox.reading import files_to_check, unopened
 from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import encode_entry
-from pknd.network.mailbox.places.place import Place, PlaceError
+from pknd.network.mailbox.places.place import Failure, Place, PlaceError
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.mailboxes import save_entries
 
@@ -25,6 +28,9 @@ T = TypeVar("T")
 
 _MOST_FAILURES = 3
 """Failed fetches that end a round. Those files then pause, so the next round reaches the others."""
+_PLACEHOLDER = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
+"""The name that a sync client gives to a file which it has not downloaded."""
+_KEEP_FILES = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
 
 
 class Storage:
@@ -36,6 +42,8 @@ class Storage:
         self.failures: dict[str, PlaceError] = {}
         """The listed files that could not be fetched or deleted."""
         self._failed = 0
+        self._placeholders: dict[str, str] = {}
+        self._failed_before: set[str] = set()
 
     @property
     def entries(self) -> Collection[Entry]:
@@ -44,8 +52,44 @@ class Storage:
     async def relist(self) -> list[Entry]:
         """List the place, and return the entries of the files that are lost."""
         sizes = await self.place.list()
+        known, found = self.catalogue.entries, filter(None, map(_PLACEHOLDER.fullmatch, sizes))
+        self._placeholders = {one[1]: one[0] for one in found if one[1] not in sizes}
+        sizes |= {name: known[name].size if name in known else 0 for name in self._placeholders}
+        self._failed_before = {name for name, one in known.items() if one.failed}.union(self._placeholders)
         self._failed, self.failures = 0, {name: one for name, one in self.failures.items() if name in sizes}
         return self.catalogue.note_listing(sizes, self._env.now())
+
+    def unreadable(self) -> list[Entry]:
+        """List the files that are wanted in vain. One failure may only mean that a member deleted one."""
+        now = self._env.now()
+        return [
+            one
+            for one in filter(None, map(self.catalogue.entries.get, sorted(self._failed_before)))
+            if not one.missing_since
+            and (one.status is Status.RUINED or is_within(one.failed, 2 * HOUR_MS, now))
+        ]
+
+    def problem(self) -> PlaceError | None:
+        """Name the trouble with files. Members mend damaged ones, but an empty one is a placeholder."""
+        damaged = (Status.DAMAGED, Status.RUINED)
+        names = [one.name for one in self.unreadable() if one.status not in damaged or not one.size]
+        if self.failures or not names:
+            return next(iter(self.failures.values()), None)
+        message = f"{count(len(names), 'file')} there cannot be read, such as {names[0]}"
+        return PlaceError(Failure.UNREACHABLE, message, _KEEP_FILES)
+
+    async def probe(self) -> None:
+        """Prove that the place lists a new file, and gives it back."""
+        data = self._env.random_bytes(16)
+        await self.place.write(name := f"probe-{data.hex()}.pkn", data)
+        try:
+            if name not in await self.place.list() or await self.place.read(name, len(data)) != data:
+                raise PlaceError(
+                    Failure.UNREACHABLE, "the storage takes a file, but does not give it back", _KEEP_FILES
+                )
+        finally:
+            with suppress(PlaceError):  # The rounds report a storage that forbids it.
+                await self.place.delete(name)
 
     async def save(self, mailbox: int) -> None:
         catalogue = self.catalogue
@@ -66,7 +110,7 @@ class Storage:
             self.catalogue.put(replace(entry, failed=self._env.now()))
             self.failures[entry.name] = error
             self._failed += 1
-            if self._failed >= _MOST_FAILURES:
+            if self._failed >= _MOST_FAILURES or error.kind is Failure.LOGIN:
                 raise
             return None
         is_whole = data is not None and len(data) == entry.size
@@ -154,8 +198,10 @@ class Storage:
         failed = 0
         for name in sorted(names, key=self.failures.__contains__):
             try:
-                await self.place.delete(name)
+                await self.place.delete(self._placeholders.get(name, name))
             except PlaceError as error:
+                if error.kind is Failure.LOGIN:
+                    raise
                 self.failures[name], failed = error, failed + 1
                 if failed >= _MOST_FAILURES:
                     return

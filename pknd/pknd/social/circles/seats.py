@@ -37,9 +37,19 @@ def is_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -
 
 
 def admit_guest(
-    db: sqlite3.Connection, env: Environment, audience: str, key: bytes, guest: AuthorId, name: str
+    db: sqlite3.Connection,
+    env: Environment,
+    audience: str,
+    key: bytes,
+    guest: AuthorId,
+    name: str,
+    *,
+    is_excused: bool = False,
 ) -> Decision:
-    """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items."""
+    """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items.
+
+    `is_excused` lets an invitation count that has merely expired.
+    """
     me, circle = env.keys.author, known_circle(db, audience)
     # Release 0.3 can make a link into a section.
     if circle is None or followed_team(circle):
@@ -60,7 +70,7 @@ def admit_guest(
     if circle.has_past(guest) or (guest in circle.people and _is_back(db, circle, guest)):
         # The first answer may have been lost. The admin who brought a person back chose what they read.
         return JoinState.ADMITTED, None
-    if state is not JoinState.ADMITTED:
+    if state is not JoinState.ADMITTED and not (is_excused and state is JoinState.EXPIRED):
         return state, None
     if needs_admin(circle, guest):
         note_request(db, circle, guest)

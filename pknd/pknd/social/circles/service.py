@@ -173,8 +173,15 @@ class NamedCircles(SectionCommands, Participation):
         said += other_circles(view, self._people.view, circle, people)
         if circle.id in view.teams and view.teams[circle.id].mailbox:
             said.append("take away their access to the storage too, or they can delete the mailbox's files")
+            said.append(
+                "work of theirs that no member has read from the mailbox yet waits for an admin's yes"
+            )
         if is_alone and not circle.people.isdisjoint(people):
-            posted = {mailbox.circle for mailbox in await env.store.read(saved_mailboxes)}
+            posted = {
+                mailbox.circle
+                for mailbox in await env.store.read(saved_mailboxes)
+                if not (mailbox.problem or mailbox.left_at)
+            }
             way = (
                 " through the mailbox"
                 if (followed_team(circle) or circle.id) in posted

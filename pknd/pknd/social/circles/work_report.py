@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator
+from itertools import chain
 
 from pkn_protocol.amounts import count
 from pkn_protocol.control.circle_work import CircleWork, Contribution
@@ -32,6 +33,7 @@ from pknd.storage.store.records.former_members import (
     withheld_of,
 )
 from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.settings import UNREAD_WORK
 
 MOST_NAMED = 20
 _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
@@ -52,9 +54,11 @@ def circle_work(
         machines = len(file.copies) + len(unstated.difference(member for member, _ in file.copies))
         if one.is_head and machines < 2:
             (single if machines else lost).append(one.row)
-    own = [one.row for one in waiting_for(db, [circle]) if one.stage == Stage.LOCAL] if copies else []
+    waiting = waiting_for(db, [circle]) if copies else []
+    own = [one.row for one in waiting if one.is_writing and one.stage == Stage.LOCAL]
     single = list(dict.fromkeys([*single, *reversed(own)]))
-    withheld = _withheld(db, view, circle)
+    withheld, unread = _withheld(db, view, circle), _unread(db, view, circle)
+    late = [*(_contribution(db, view, one) for one in withheld[:MOST_NAMED]), *unread]
 
     def named(rows: list[int]) -> tuple[Contribution, ...]:
         found = (get_row(db, row) for row in rows[:MOST_NAMED])
@@ -65,8 +69,8 @@ def circle_work(
         single_total=len(single),
         lost=named(lost),
         lost_total=len(lost),
-        withheld=tuple(_contribution(db, view, one) for one in withheld[:MOST_NAMED]),
-        withheld_total=len(withheld),
+        withheld=tuple(sorted(late, key=lambda one: one.kind not in DELETING_KINDS)[:MOST_NAMED]),
+        withheld_total=len(withheld) + len(unread),
         missing_texts=sum(one.is_head for one in missing_texts(db, [circle])) if copies else 0,
         cut=bool(_cut(db, view, circle)),
     )
@@ -89,7 +93,9 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             alerts.append(
                 Alert("circle-full", f"{name} does not fit into max_disk, so {missing} are missing", more)
             )
-        if view.me in circle.admins and (withheld := _withheld(db, view, audience)):
+        if view.me in circle.admins and (
+            (withheld := _withheld(db, view, audience)) or _unread(db, view, audience)
+        ):
             by_readers = any(one.author in circle.people for one in withheld)
             whose = "changes by readers or former members" if by_readers else "late changes by former members"
             text = f"{name} has {whose}, which count only if you accept them"
@@ -129,6 +135,17 @@ def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId
 
 def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
     return withheld_work(db, circle, view.former_members(circle) | readers_of(view.circles.get(circle)))
+
+
+def _unread(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Contribution]:
+    """List the work that former members left in a mailbox. The store gets it when an admin accepts it."""
+    found, people = {}, view.former_members(circle) - view.blocked
+    for audience, sealed, author, kind, item, title in chain(*UNREAD_WORK.members(db).values()):
+        if audience == circle and author in people and kind in _WRITTEN_KINDS and not get(db, sealed):
+            about = get(db, item)
+            called = _contribution(db, view, about.record).title if about else title
+            found[sealed] = Contribution(cid_text(item), kind, called, did_key(author), *view.name(author))
+    return list(found.values())
 
 
 def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:

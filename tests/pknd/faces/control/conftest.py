@@ -73,6 +73,11 @@ class AllDelivered:
     async def undelivered(self) -> tuple[()]:
         return ()
 
+    async def deliver(self) -> None: ...
+
+    def troubles(self) -> list[str]:
+        return []
+
     async def at_parting(self) -> tuple[()]:
         return ()
 

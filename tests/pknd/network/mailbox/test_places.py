@@ -77,7 +77,7 @@ async def test_a_storage_keeps_lists_and_deletes_files(tmp_path, storage, count)
             assert await place.read("2.pkn", 10) is None
         if PASSWORD in address:
             async with opened(address.replace(PASSWORD, "wrong"), tmp_path) as place:
-                assert await failure_of(place.list()) is Failure.DENIED
+                assert await failure_of(place.list()) is Failure.LOGIN
 
 
 @pytest.mark.needs("posix")

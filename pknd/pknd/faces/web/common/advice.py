@@ -49,6 +49,7 @@ WAYS: Mapping[Step, Way] = {
     Step.CONTINUE_CIRCLE: Way("Continue the team", "/circles?back={circle}#back"),
     Step.LIST_DRAFTS: Way("See your drafts", "/drafts"),
     Step.JOIN_CIRCLE: Way("Go on with the members", "/circles?back={circle}#back"),
+    Step.SHOW_MAILBOX: Way("Show the mailbox", "/circle/mailbox?name={circle}"),
     Step.NAME_MAILBOX: Way("Name its place", "/circle/mailbox?name={circle}"),
     Step.ADD_MEMBER: Way("See the team’s people", "/circle/people?name={circle}"),
     Step.ANSWER_RETURN: Way("Answer them", "/circle/people?name={circle}"),

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.invitations import JoinRequest
-from pkn_protocol.control.mailboxes import MailboxPlace, MailboxRequest
+from pkn_protocol.control.mailboxes import GuestDecision, MailboxPlace, MailboxRequest
 from pkn_protocol.invitations.invitation import BadInvitation
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
@@ -61,14 +61,16 @@ async def _act(request: web.Request) -> web.StreamResponse:
     fields, desk = await face.form(request), face.services.mailboxes
     typed, act = {name: field(fields, name).strip() for name in _TYPED}, field(fields, "act")
     place = MailboxPlace(typed["place"], typed["user"], field(fields, "password"))
+    is_sure = field(fields, "sure") == "yes"
     try:
         if typed["link"]:
-            is_sure = field(fields, "sure") == "yes"
             return await _join(request, JoinRequest(typed["link"], None, is_sure, None if act else place))
         if act in ("off", "end"):
             mailbox = await (desk.stop if act == "off" else desk.end)(typed["name"])
+        elif act in ("admit", "decline"):
+            mailbox = await desk.decide(typed["name"], GuestDecision(field(fields, "guest"), act == "admit"))
         else:
-            mailbox = await desk.use(typed["name"], MailboxRequest(place, typed["hint"] or None))
+            mailbox = await desk.use(typed["name"], MailboxRequest(place, typed["hint"] or None, is_sure))
     except DomainError as error:
         return await mailbox_form(request, typed, error)
     if not (mailbox.address or mailbox.circle in face.library.collections.circle_names()):

@@ -20,7 +20,7 @@ from pknd.storage.keys.logins import Login
 
 _SCHEMES = ("https", "http", "s3", "s3+https", "s3+http")
 _FORMS = "give a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER"
-_S3_QUERY = re.compile(r"region=[a-z0-9-]{1,40}")
+_S3_QUERY = re.compile(r"(?:(?:region=[a-z0-9-]{1,40}|style=virtual)(?:&|$)){1,2}")
 
 
 def is_server(address: str) -> bool:
@@ -67,9 +67,10 @@ def _check_server(text: str) -> tuple[str, Login | None]:
     except ValueError:
         raise wrong from None
     folders = [part for part in url.raw_parts[1:] if part]
-    if folders[-1:] == [ROOT] and not (url.scheme.startswith("s3+") and len(folders) == 1):
+    has_bucket = url.scheme.startswith("s3+") and "style" not in url.query
+    if folders[-1:] == [ROOT] and not (has_bucket and len(folders) == 1):
         folders.pop()
-    if url.scheme not in _SCHEMES or not url.host or (url.scheme.startswith("s3+") and not folders):
+    if url.scheme not in _SCHEMES or not url.host or (has_bucket and not folders):
         raise wrong
     if url.fragment or (
         url.query and not (url.scheme.startswith("s3") and _S3_QUERY.fullmatch(url.query_string))

@@ -19,7 +19,10 @@ MOST_NAMES = 200_000
 class Failure(StrEnum):
     GONE = "gone"
     FULL = "full"
+    TOO_LARGE = "too-large"
     DENIED = "denied"
+    LOGIN = "login"
+    """Each further try may bring a company's account closer to being locked."""
     UNREACHABLE = "unreachable"
     """It may pass by itself: no network, a throttling server, a file that is still being downloaded."""
 
@@ -27,7 +30,9 @@ class Failure(StrEnum):
 _HINTS = {
     Failure.GONE: "check that the drive is connected and the place is shared with you, or name it again",
     Failure.FULL: "make room there",
-    Failure.DENIED: "check your access to it, or name it again with the right password",
+    Failure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
+    Failure.DENIED: "check that you may read, write and delete files there",
+    Failure.LOGIN: "name it again with the right password; after two refusals pkn waits six hours",
     Failure.UNREACHABLE: "",
 }
 
@@ -36,7 +41,7 @@ class PlaceError(DomainError):
     """A failure of the storage. Its message names no password."""
 
     def __init__(self, kind: Failure, message: str, hint: str = "") -> None:
-        code = ErrorCode.NO_ROOM if kind is Failure.FULL else ErrorCode.UNREACHABLE
+        code = ErrorCode.NO_ROOM if kind in (Failure.FULL, Failure.TOO_LARGE) else ErrorCode.UNREACHABLE
         super().__init__(code, message, hint or _HINTS[kind])
         self.kind = kind
 
@@ -49,8 +54,10 @@ def full(address: str) -> PlaceError:
     return PlaceError(Failure.FULL, f'the storage "{address}" is full')
 
 
-def denied(address: str) -> PlaceError:
-    return PlaceError(Failure.DENIED, f'the storage "{address}" refuses access')
+def denied(address: str, *, is_login: bool = False) -> PlaceError:
+    return PlaceError(
+        Failure.LOGIN if is_login else Failure.DENIED, f'the storage "{address}" refuses access'
+    )
 
 
 def overfull(address: str) -> PlaceError:

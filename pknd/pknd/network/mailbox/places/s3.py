@@ -6,6 +6,8 @@ import asyncio
 import hmac
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 from hashlib import sha256
@@ -24,20 +26,30 @@ _REGION_IN_HOST = re.compile(r"s3[.-]([a-z0-9-]+)\.[^.]+\.")
 _FIRST_REGION = "us-east-1"
 _FULL = re.compile(r"Quota|StorageFull")
 """Amazon has no such error, so each other server has its own code."""
+_WRONG_LOGIN = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
+_WANTS_HOST = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
 _MOST_SKEW_MS = 5 * 60_000
 """Servers refuse a request that is dated 15 minutes off."""
-_TRIES = 3
-"""One answer may correct the region, and another the time."""
+_TRIES = 4
+"""One answer may correct the region, another the time, and a third the host."""
 
 
 class S3:
-    """`url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`; both take `?region=`."""
+    """`url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`; both take `?region=`.
+
+    With `?style=virtual` it is `s3+https://BUCKET.HOST/FOLDER`.
+    """
 
     def __init__(self, url: URL, login: Login | None, server: Server, now: Callable[[], int]) -> None:
         self._endpoint = None if url.scheme == "s3" else URL(str(url).removeprefix("s3+")).origin()
-        self._bucket, *folders = url.parts[1:] if self._endpoint else (url.host or "", *url.parts[1:])
+        self._is_virtual = bool(self._endpoint) and "style" in url.query
+        parts, host = [one for one in url.parts[1:] if one], url.host or ""
+        if self._is_virtual:
+            bucket, _, host = host.partition(".")
+            parts.insert(0, bucket)
+        self._bucket, *folders = parts if self._endpoint else (host, *parts)
         self._prefix = "".join(f"{folder}/" for folder in (*folders, ROOT))
-        in_host = self._endpoint and _REGION_IN_HOST.match(url.host or "")
+        in_host = self._endpoint and _REGION_IN_HOST.match(host)
         self._region = url.query.get("region") or (in_host[1] if in_host else _FIRST_REGION)
         self._login = login
         self._server = server
@@ -52,7 +64,7 @@ class S3:
         query = {"list-type": "2", "prefix": self._prefix, "delimiter": "/", "encoding-type": "url"}
         for _ in range(MOST_PAGES):
             reply = await self._request("GET", "", query=query, most=LISTING_BYTES)
-            self._server.check(reply)
+            self._server.check(reply, is_listing=True)
             token = await asyncio.to_thread(self._parse_page, reply, sizes)
             if len(sizes) > MOST_NAMES:
                 break
@@ -86,7 +98,7 @@ class S3:
         self, method: str, key: str, data: bytes = b"", *, query: Mapping[str, str] = {}, most: int = 0
     ) -> Reply:
         if self._login is None:
-            raise place.denied(self._server.address)
+            raise place.denied(self._server.address, is_login=True)
         digest = (await asyncio.to_thread(sha256, data)).hexdigest()
         for _ in range(_TRIES):
             url = self._url(key, query)
@@ -96,19 +108,25 @@ class S3:
             reply = await self._server.request(method, url, headers, data, most)
             if reply.is_ok:
                 return reply
-            if not (self._correct_region(reply) or self._correct_time(reply)):
+            if not (self._correct_region(reply) or self._correct_time(reply) or self._correct_host(reply)):
                 break
         code = _error_field(reply, "Code")
         if code == "NoSuchBucket":
             message = f'the bucket "{self._bucket}" does not exist'
             raise PlaceError(Failure.GONE, message, "make it there, or check the address")
+        if code in _WRONG_LOGIN:
+            raise place.denied(self._server.address, is_login=True)
+        if code == "EntityTooLarge":
+            return replace(reply, status=HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
         if _FULL.search(code):
             raise place.full(self._server.address)
         return reply
 
     def _url(self, key: str, query: Mapping[str, str]) -> URL:
         """Write an address in the one spelling that a signature covers."""
-        if self._endpoint is None and "." not in self._bucket:
+        if self._is_virtual:
+            bucket = str(self._endpoint)
+        elif self._endpoint is None and "." not in self._bucket:
             bucket = f"https://{self._bucket}.s3.{self._region}.amazonaws.com"
         else:  # Amazon's certificate covers no bucket with a dot.
             bucket = f"{self._endpoint or f'https://s3.{self._region}.amazonaws.com'}/{quote(self._bucket)}"
@@ -121,6 +139,14 @@ class S3:
             return False
         self._region = region
         return True
+
+    def _correct_host(self, reply: Reply) -> bool:
+        if self._endpoint and not self._is_virtual and _error_field(reply, "Code") in _WANTS_HOST:
+            with suppress(ValueError):  # The bucket's name fits into no host's.
+                self._endpoint = self._endpoint.with_host(f"{self._bucket}.{self._endpoint.host}")
+                self._is_virtual = True
+            return self._is_virtual
+        return False
 
     def _correct_time(self, reply: Reply) -> bool:
         try:

@@ -166,19 +166,16 @@ class Server:
             return await send(None), None
         raise PlaceError(Failure.UNREACHABLE, str(failure), "check the setting proxy")
 
-    def check(self, reply: Reply) -> None:
+    def check(self, reply: Reply, *, is_listing: bool = False) -> None:
         """Raise the `PlaceError` of a reply that is no success."""
         if reply.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE):
             raise place.gone(self.address)
         if reply.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
-            raise place.denied(self.address)
+            raise place.denied(self.address, is_login=is_listing or reply.status == HTTPStatus.UNAUTHORIZED)
         if reply.status == HTTPStatus.INSUFFICIENT_STORAGE:
             raise place.full(self.address)
         if reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-            message = f'the storage "{self.address}" refuses a large file'
-            raise PlaceError(
-                Failure.FULL, message, "make room there, or raise the server's limit for uploads"
-            )
+            raise PlaceError(Failure.TOO_LARGE, f'the storage "{self.address}" refuses a large file')
         if not reply.is_ok:
             failure = refused(f'"{self.address}"', reply.status, reply.headers)
             raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint or "check the address")

@@ -40,7 +40,7 @@ class WebDav:
         url = self._root / ""
         for _ in range(MOST_PAGES):
             reply = await self._request("PROPFIND", url, _QUESTION, LISTING_BYTES)
-            self._server.check(reply)
+            self._server.check(reply, is_listing=True)
             sizes |= await asyncio.to_thread(self._parse_sizes, reply)
             if len(sizes) > MOST_NAMES:
                 break
@@ -90,6 +90,7 @@ class WebDav:
             message = f'"{self._server.address}" leads to another server without encryption'
             raise PlaceError(Failure.UNREACHABLE, message, "check the address")
         headers = {"Depth": "1", "Content-Type": "application/xml"} if method == "PROPFIND" else {}
+        headers["Translate"] = "f"  # Without it, IIS hides files with an unknown ending.
         if not is_own or (login := self._login) is None:
             return await self._server.request(method, url, headers, data, most)
         if not self._digest:

@@ -1,4 +1,4 @@
-"""The user's sealed items and comments that no other person is known to have (SPEC, Keeping, Receipts).
+"""The user's sealed writing and deletions that no other person is known to have (SPEC, Keeping, Receipts).
 
 A row is written with its record, and deleted with the first receipt. So the table is mostly empty.
 """
@@ -18,7 +18,8 @@ from pknd.storage.store.settings import DEVICE, OWNER
 
 _PACKED_BYTES = 1024 * 1024
 """A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
-_CURRENT = "(record.head OR record.kind = 'comment')"
+_WITHOUT_HEAD = ("comment", "retraction", "drop", "departure")
+_CURRENT = f"(record.head OR record.kind IN {_WITHOUT_HEAD})"
 _ROWS = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
 _SEALED_IN = "record = (SELECT inner FROM record WHERE id = ?)"
 
@@ -35,6 +36,17 @@ class Waiting(NamedTuple):
     sealed: Cid
     row: int
     stage: int
+    is_writing: bool
+
+
+class Tally(NamedTuple):
+    audience: str
+    stage: int
+    pages: int
+    files: int
+    comments: int
+    deletions: int = 0
+    member_changes: int = 0
 
 
 def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
@@ -45,7 +57,7 @@ def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) 
         [
             (row, record.by, DEVICE.key, OWNER.key, record.author)
             for row, record in records
-            if record.audience not in (None, "private") and (record.is_item or record.kind == "comment")
+            if record.audience not in (None, "private") and (record.is_item or record.kind in _WITHOUT_HEAD)
         ],
     )
 
@@ -99,7 +111,7 @@ def _move(db: sqlite3.Connection, sealed: Iterable[Cid], old: tuple[Stage, Stage
 def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[Waiting]:
     """List the records that wait for a receipt, newest first."""
     rows = db.execute(
-        f"SELECT sealed.id, record.rowid, stage FROM {_ROWS}"  # noqa: S608
+        f"SELECT sealed.id, record.rowid, stage, record.head OR record.kind = 'comment' FROM {_ROWS}"  # noqa: S608
         f" CROSS JOIN record AS sealed ON sealed.inner = record.rowid WHERE {_CURRENT}"
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC",
         tuple(audiences),
@@ -115,12 +127,15 @@ def waiting_audiences(db: sqlite3.Connection) -> list[str]:
     return [audience for (audience,) in db.execute(f"SELECT DISTINCT audience FROM {_ROWS}")]  # noqa: S608
 
 
-def count_undelivered(db: sqlite3.Connection) -> list[tuple[str, int, int, int, int]]:
-    """List (audience, stage, pages, files, comments)."""
-    return db.execute(
-        "SELECT audience, stage, sum(kind NOT IN ('file', 'comment')), sum(kind = 'file'),"  # noqa: S608
-        f" sum(kind = 'comment') FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"
-    ).fetchall()
+def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
+    rows = db.execute(
+        f"SELECT audience, stage, sum(kind NOT IN {('file', *_WITHOUT_HEAD)}), sum(kind = 'file'),"  # noqa: S608
+        " sum(kind = 'comment'),"
+        " count(DISTINCT coalesce(item, id)) FILTER (WHERE kind IN ('retraction', 'drop')),"
+        " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
+        f" FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"
+    )
+    return [Tally(*row) for row in rows]
 
 
 def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Stage | None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator, Mapping
-from dataclasses import astuple, replace
+from dataclasses import astuple, fields, replace
 
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
+from pknd.storage.store.settings import UNREAD_WORK
 
 
 @value_class
@@ -20,6 +22,19 @@ class SavedMailbox:
     name: str = ""
     invitation: str | None = None
     removal_vanished: bool = False
+    move: Cid | None = None
+    """The last move after which this place was current."""
+    left_at: int = 0
+    is_replaced: bool = False
+    """The team has left this place, and the user has named the new one."""
+    failing_since: int = 0
+    failure: str = ""
+    """The kind of the `problem`, if it is the storage's."""
+    problem: str = ""
+    advice: str = ""
+    refusals: int = 0
+    """Failed logins in a row."""
+    refused_at: int = 0
 
 
 def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:
@@ -28,9 +43,10 @@ def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:
 
 def save_mailbox(db: sqlite3.Connection, saved: SavedMailbox) -> SavedMailbox:
     """Update a mailbox, or add one whose number is 0."""
+    columns = [one.name for one in fields(saved)][1:]
     [(number,)] = db.execute(
-        "INSERT INTO mailbox VALUES (nullif(?1, 0), ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (number)"
-        " DO UPDATE SET circle = ?4, name = ?5, invitation = ?6, removal_vanished = ?7 RETURNING number",
+        f"INSERT INTO mailbox VALUES (nullif(?, 0){', ?' * len(columns)}) ON CONFLICT (number)"  # noqa: S608
+        f" DO UPDATE SET {', '.join(f'{one} = excluded.{one}' for one in columns)} RETURNING number",
         astuple(saved),
     )
     return replace(saved, number=number)
@@ -38,6 +54,7 @@ def save_mailbox(db: sqlite3.Connection, saved: SavedMailbox) -> SavedMailbox:
 
 def remove_mailbox(db: sqlite3.Connection, number: int) -> None:
     db.execute("DELETE FROM mailbox WHERE number = ?", (number,))
+    UNREAD_WORK.of(number).remove(db)
 
 
 def saved_entries(db: sqlite3.Connection, mailbox: int) -> Iterator[tuple[str, bytes]]:
