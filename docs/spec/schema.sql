@@ -285,7 +285,7 @@ CREATE TABLE feed_entry (
     listed INTEGER NOT NULL DEFAULT 1,
     PRIMARY KEY (feed, guid)
 ) WITHOUT ROWID;
-CREATE INDEX feed_entry_address ON feed_entry(address) WHERE address IS NOT NULL;
+CREATE INDEX feed_entry_address ON feed_entry(address);
 CREATE INDEX feed_entry_item ON feed_entry(item);
 CREATE TRIGGER news_change_10 AFTER UPDATE ON feed_entry WHEN EXISTS (SELECT 1 FROM news WHERE about =
     new.item)

@@ -39,7 +39,7 @@ WORDS: Mapping[Step, str] = {
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
     Step.EDIT_AS_FILE: "`{pkn} edit {item} --kind file FILE` replaces the text with the file",
-    Step.REPLACE_PAGE: "`{pkn} publish {url} --replace-page` takes the new one",
+    Step.REPLACE_PAGE: "`{pkn} publish {url} --to {audience} --replace-page` takes the new one",
     Step.SHARE_ITEM: "`{pkn} edit {item} --to {audience}` shares it, with its pictures",
     Step.IMPORT_FOR: "`{pkn} import {file} --to {audience} --yes` shares it",
     Step.VERIFY: "`{pkn} verify` checks everything else",

@@ -36,7 +36,7 @@ class Step(StrEnum):
     CONFIRM = "confirm"  # do it again, and say yes to the consequence
     CONFIRM_READERS = "confirm-readers"  # do it again, and say yes to more readers
     EDIT_AS_FILE = "edit-as-file"  # let a file take the place of the text of `item`
-    REPLACE_PAGE = "replace-page"  # save the web page at `url` although it is much shorter
+    REPLACE_PAGE = "replace-page"  # save the web page at `url` for `audience`, although it is much shorter
     SHARE_ITEM = "share-item"  # give `item` and its attachments to `audience`
     IMPORT_FOR = "import-for"  # import `file` again for `audience`
     VERIFY = "verify"  # check all signatures and contents

@@ -18,6 +18,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import link_key, unpack_targets
+from pkn_protocol.search.bookmarks import has_page
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file
@@ -40,6 +41,8 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.settings import DEVICE
+from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
@@ -79,6 +82,9 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
     Raises DomainError if the content is not on this machine, or too large to copy.
     """
     old, captured = held.record.item_id, stored(store, held, people)
+    if store.read_now(lambda db: _awaits_page(db, held, people)):
+        problem = f"the saved article of {captured.title!r} is only on another computer of yours"
+        raise DomainError(ErrorCode.UNREACHABLE, problem, "do this there, or update pkn there first")
     try:
         captured = _with_content(store, held, captured)
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
@@ -91,6 +97,13 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
             web_page=saved_page(db, held.record),
         ).stating(handle=handle_of(db, old), was=state_of(db, old).lineage)
     )
+
+
+def _awaits_page(db: sqlite3.Connection, held: Held, people: PeopleView) -> bool:
+    if not has_page(held.record) or saved_page(db, held.record):
+        return False
+    others = set(devices_of(db, people.me)) - {DEVICE.get(db)}
+    return any(one.record.by in others for one in versions(db, held.record.item_id))
 
 
 def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:

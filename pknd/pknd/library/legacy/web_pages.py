@@ -6,16 +6,20 @@ import sqlite3
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.publishing.gate import UnsignedRecord, page_drafts
 from pknd.library.publishing.premises import same_heads
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.web_pages import with_web_page
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.settings import DEVICE
 
 
 async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
@@ -26,9 +30,16 @@ async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
 
 def _plan(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
     row = db.execute("SELECT text FROM web_page WHERE item = ?", (item,)).fetchone()
-    newest = next((held.record for held in versions(db, item) if has_page(held.record)), None)
-    if row is None or newest is None:
+    clips = [held.record for held in versions(db, item) if has_page(held.record)]
+    if row is None or not clips:
         return []
+
+    def fit(version: Record) -> tuple[bool, bool]:
+        body = body_of(version)
+        return with_web_page(body, row[0]).page_sketch == body.page_sketch, version.by == DEVICE.get(db)
+
+    # Another device may have saved a later text.
+    newest = max(clips, key=fit)
     first, *others = page_drafts(newest, SavedPage(row[0]))
 
     def forget(db: sqlite3.Connection) -> None:

@@ -16,6 +16,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, Held, get_row
+from pknd.storage.store.sources.feeds import feed_title
 
 _NOTE = "text/markdown"
 
@@ -66,8 +67,7 @@ def own_bookmark(
 
 def is_feed_entry(db: sqlite3.Connection, held: Held) -> bool:
     """Tell whether an item came from a feed."""
-    query = f"SELECT 1 FROM record WHERE rowid = ? AND NOT ({NO_FEED_ENTRY})"  # noqa: S608
-    return db.execute(query, (held.rowid,)).fetchone() is not None
+    return feed_title(db, held.record) is not None
 
 
 def _is_of(held: Held, url: str) -> bool:

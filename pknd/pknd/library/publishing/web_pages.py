@@ -96,7 +96,7 @@ class WebPageFetcher:
             return self._media.facts(PDF, reader_of(data), len(data)) or Facts(), False
         source = decode_html(data, answer.charset)
         if answer.media_type not in _HTML:
-            return Facts(text=source), answer.media_type == "text/markdown"
+            return Facts(text=source), False
         data = source.encode("utf-8", "replace")[:_MARKUP_BYTES]
         asked = {"do": "article", "size": len(data), "address": answer.address}
         reply = self._articles.ask(asked, reader_of(data), len(data))

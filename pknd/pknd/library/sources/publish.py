@@ -12,7 +12,6 @@ from pkn_protocol.control.items import MOST_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.values import value_class
@@ -251,25 +250,27 @@ def _bookmark_again(
     default_lang: str,
 ) -> ToWrite | Unchanged:
     item, record, web_page = before.record.body, before.record, given.web_page
-    was, saved, notes = record.audience or PUBLIC, saved_page(db, record), list[str]()
-    if not request.replace_page and is_much_shorter(web_page, record):
-        kept = saved or SavedPage("")
-        web_page = replace(web_page, text=kept.text, is_markdown=kept.is_markdown)
-        problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
-        notes.append(Notice(problem, NextStep(Step.REPLACE_PAGE, {"url": request.url or ""})))
+    was = record.audience or PUBLIC
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
-        other = _new_bookmark(replace(given, web_page=web_page), request, was, default_lang)
+        other = _new_bookmark(given, request, was, default_lang)
         behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
         stays = _note_on_other(audience_label(people, was), record.item_id)
-        return replace(other, notes=(*notes, *other.notes, *behind, stays))
-    notes += [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
+        return replace(other, notes=(*other.notes, *behind, stays))
+    notes = [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
+    if has_page(record) and not request.fetch:
+        # The text of a shared entry does not replace an article.
+        web_page = WebPage()
+    elif not request.replace_page and is_much_shorter(web_page, record):
+        web_page, facts = WebPage(), {"url": request.url or "", "audience": audience_label(people, was)}
+        problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
+        notes.append(Notice(problem, NextStep(Step.REPLACE_PAGE, facts)))
     if web_page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
         # The user has shared the address, and nothing of what is behind it.
         web_page = WebPage()
         notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = as_written(db, record, note_of(db, files, item))
     is_new = request.text is not None and request.text != note
-    if not is_new and _says_all(db, record, request) and web_page.saved in (None, saved):
+    if not is_new and _says_all(db, record, request) and web_page.saved in (None, saved_page(db, record)):
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     captured = with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request)

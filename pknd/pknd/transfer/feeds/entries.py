@@ -35,6 +35,7 @@ from pknd.storage.store.sources.feeds import (
     digest_of,
     entries_at,
     entries_of,
+    feed_title,
     note_listed,
     put_enclosures,
     put_entries,
@@ -94,8 +95,10 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             )
             continue
         if last is None and (copy := held_copy(db, one)):
+            # A version without expiry may be the user's edit.
+            version = copy.id if copy.expires else copy.item_id
             known.append(
-                StoredEntry(feed.number, guid, address, digest, copy.item_id, copy.id, now, copy.expires)
+                StoredEntry(feed.number, guid, address, digest, copy.item_id, version, now, copy.expires)
             )
             enclosures.append((copy.item_id, one.entry.enclosures))
             continue
@@ -210,6 +213,7 @@ def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Un
         replaces = replaced_with(db, {held.record.id, *state.heads})
         captured = _captured_again(db, files, held, item)
         draft = draft_next(state, held.record, captured, replaces, has_new_text=False)
+        draft = draft.stating(feed=clipped(feed_title(db, held.record) or "", limits.NAME_BYTES) or None)
         return replace(draft, expires=None, entry=entry_mark(held.record))
     return None
 

@@ -153,15 +153,16 @@ def _renamed_files(
     }
     common = {line for one in others if before for line in _lines(_text_before(db, files, one))}
     own = {path: _phrases(text, common) for path, text in before.items()}
-    # An unrecognised note would get the folder's readers, so less is enough for one with fewer.
+    # An unrecognised note that names no readers would get the folder's, so less is enough if it had fewer.
     guarded = {path for path in before if audience_of_source(db, waiting[path]) != usual}
-    own |= {path: _phrases(before[path]) for path in guarded if not own[path]}
     for path, captured in changed.items():
         now, alike = _phrases(captured.text or ""), dict[Path, float]()
         for earlier in before:
-            size = min(len(own[earlier]), len(now)) if earlier in guarded else len(own[earlier])
-            share = len(own[earlier] & now) / max(size, 1)
-            if share == 1 or earlier in guarded or earlier not in gone:
+            is_lenient, old = earlier in guarded and captured.audience is None, own[earlier]
+            if is_lenient and not old and earlier not in gone:
+                old = _phrases(before[earlier])
+            share = len(old & now) / max(min(len(old), len(now)) if is_lenient else len(old), 1)
+            if share == 1 or is_lenient or earlier not in gone:
                 alike[earlier] = share
         best = max(alike, key=alike.__getitem__, default=None)
         if best is not None and alike[best] >= _LEAST_ALIKE:

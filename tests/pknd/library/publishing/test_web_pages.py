@@ -175,3 +175,12 @@ async def test_an_article_keeps_its_structure_and_not_what_surrounds_it(tmp_path
     text = item.page_markdown or ""
     assert [part for part in (*parts.values(), "Shop") if part not in text] == ["Shop"]
     assert "---" not in item.excerpt and "](" not in (item.page_text or "")
+
+
+async def test_other_readers_get_no_word_of_a_private_clip(tmp_path: Path) -> None:
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/t"] = told(PAGE)
+        await keep(ann, site.url("/t"), "private")
+        site.answers["/t"] = told(b"<p>Withdrawn.</p>")
+        wanted = PublishRequest(url=site.url("/t"), audience="public", fetch=True, widen=True)
+        assert (await seen(ann, (await ann.library.items.publish(wanted)).id)).excerpt == "Withdrawn."

@@ -10,4 +10,6 @@ ALTER TABLE record ADD COLUMN has_feed INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE record ADD COLUMN feed_url TEXT;
 CREATE INDEX record_feed ON record(feed_url) WHERE feed_url IS NOT NULL;
 CREATE INDEX record_url ON record(url, kind) WHERE url IS NOT NULL;
+DROP INDEX feed_entry_address;
+CREATE INDEX feed_entry_address ON feed_entry(address);
 REPLACE INTO recomputation (name) VALUES ('fields'), ('feed_twins');

@@ -298,8 +298,8 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
     clause, values = _visible(now)
     [count] = db.execute(
         "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
-        f" WHERE {clause} AND {_TOLD}",
-        values,
+        f" WHERE {clause} AND {_TOLD} AND (reason IS NOT 'feed' OR seq > ?)",
+        (*values, ENTRIES_COUNTED.get(db) or 0),
     ).fetchone()
     return int(count)
 

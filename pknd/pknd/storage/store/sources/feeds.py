@@ -230,10 +230,12 @@ def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
 
 def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
     """Name the feed of an entry; None for other items."""
-    if record.audience != "private" or record.kind != "bookmark":
+    if record.audience != "private" or not record.is_item:
         return None
     row = feed_of(db, record.item_id)
-    return (row[1] if row else "") or body_of(record).feed or ("a feed" if row or record.expires else None)
+    expiring = "SELECT 1 FROM record WHERE item = ? AND expires NOT NULL"
+    is_entry = row or (record.kind == "bookmark" and db.execute(expiring, (record.item_id,)).fetchone())
+    return (row[1] if row else "") or body_of(record).feed or ("a feed" if is_entry else None)
 
 
 def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:

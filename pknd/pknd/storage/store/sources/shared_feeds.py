@@ -46,11 +46,14 @@ def take_entry(db: sqlite3.Connection, record: Record) -> None:
     item, mark = record.item_id, entry_mark(record)
     if mark is None:
         if record.expires and record.item is None:
+            url, title = body_of(record).url, body_of(record).title
             db.execute(
                 "INSERT OR IGNORE INTO feed_twin SELECT ?1, entry.item FROM feed_entry AS entry"
                 " CROSS JOIN record ON id = entry.record"
-                " WHERE address = ? AND dated IS ? AND entry.item <> ?1",
-                (item, digest_of(body_of(record).url or ""), record.dated),
+                " CROSS JOIN item_state ON item_state.item = entry.item"
+                " WHERE (address = ? OR address IS NULL AND url IS ? AND title = ? AND dated NOT NULL)"
+                " AND dated IS ? AND entry.item <> ?1 AND signer <> ?",
+                (item, digest_of(url or ""), url, title, record.dated, record.by),
             )
         return
     put_enclosures(db, item, [StoredEnclosure(*one) for one in mark.enclosures])
