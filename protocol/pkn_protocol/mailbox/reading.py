@@ -176,6 +176,17 @@ def unread_packs(shelf: Shelf) -> list[File]:
     ]
 
 
+def locked_packs(shelf: Shelf) -> list[File]:
+    """List the packs of former members under a key that has not reached this machine."""
+    packs = shelf.of_kind(Kind.PACK)
+    replaced = {name for one in packs for name in shelf.replaced_by(one)}
+    return [
+        one
+        for one in packs
+        if one.entry.status is Status.LOCKED and shelf.is_unread(one) and one.name not in replaced
+    ]
+
+
 def parts_to_fetch(shelf: Shelf) -> list[Cid]:
     """List the records whose missing payload lies whole in the mailbox."""
     here, entries = shelf.here, shelf.entries

@@ -1,4 +1,4 @@
-"""A member on release 0.4.0, which knows no mailbox, in a team that has one."""
+"""Members on earlier releases: 0.4.0 knows no mailbox, and 0.5.0 no move."""
 
 from __future__ import annotations
 
@@ -68,3 +68,26 @@ def test_an_old_member_who_meets_any_other_stays_in_step(tmp_path: Path) -> None
         assert anna.run("get", rota).stdout == "# Rota\n\nThursday\n"
     with awake(bruno):
         assert not bruno.titles("Thursday", "--local")
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+def test_a_member_on_0_5_sees_the_old_place_end_and_catches_up_at_the_new_one(tmp_path: Path) -> None:
+    anna, olga = InsideNode("Anna", tmp_path), ReleasedNode("Olga", tmp_path, "0.5.0")
+    (old := tmp_path / "old").mkdir()
+    (new := tmp_path / "new").mkdir()
+    with running(anna), running(olga):
+        anna.pkn("team", "new", "aero")
+        anna.pkn("team", "mailbox", "aero", str(old))
+        olga.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+        olga.pkn("team", "mailbox", "aero", str(old))
+    with awake(anna):
+        assert anna.pkn("team", "mailbox", "aero", str(new), "--hint", "New")["not_followed"] == ["Olga"]
+        anna.publish("# Wings", "--to", "aero")
+    with running(olga):
+        wait_for("the end", lambda: "has no mailbox" in olga.run("team", "mailbox", "aero").stdout)
+        assert olga.pkn("team", "mailbox", "aero", str(new))["hint"] == "New"
+        wait_for("Anna's page", lambda: olga.titles("wings", "--local"))
+        olga.publish("# Tail", "--to", "aero")
+    with awake(anna):
+        assert anna.titles("tail") == ["Tail"] and anna.pkn("team", "mailbox", "aero")["followed"] == ["Olga"]

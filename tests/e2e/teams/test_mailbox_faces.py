@@ -7,6 +7,7 @@ from contextlib import closing
 import pytest
 from playwright.sync_api import expect
 
+from pkn_protocol.mailbox.catalogue import DAY_MS
 from tests.support.apart import Apart, awake
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
@@ -181,3 +182,127 @@ def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromiu
         assert anna.pkn("status")["undelivered"] == []
     finally:
         anna.run("down")
+
+
+def open_mailbox(page):
+    page.get_by_role("link", name="People", exact=True).click()
+    page.get_by_role("link", name="Mailbox", exact=True).first.click()
+
+
+@pytest.mark.needs("chromium")
+def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, drive, tmp_path, chromium):
+    anna, bruno = people
+    (new := tmp_path / "new").mkdir()
+    with running(chiara := InsideNode("Chiara", tmp_path)):
+        team_page("# Wings", anna, bruno, chiara)
+        for one in (anna, bruno, chiara):
+            one.control.use_mailbox("aero", str(drive))
+    bruno.stop()
+    anna.pkn("team", "remove", "aero", "Chiara")
+    settle(ROUND_SECONDS)
+    with closing(Visit(chromium, anna)) as visit:
+        open_mailbox(page := visit.page)
+        page.get_by_text("Change the place").click()
+        page.get_by_label("Shared folder").fill(str(new))
+        page.get_by_role("button", name="Save").click()
+        expect(page.get_by_label("Use this place anyway")).to_be_visible()
+        assert "422" in visit.complaints.pop()
+        page.get_by_label("New hint").fill("qqhangar")
+        page.get_by_role("button", name="Save").click()
+        expect(page.locator("main")).to_contain_text("Not here since the move: Bruno")
+    anna.stop()
+    # Her sync program is behind.
+    late = {one: one.rename(tmp_path / one.name) for one in list(drive.glob("*/[ln]*.pkn"))}
+    with running(chiara):
+        assert "put into the mailbox" in chiara.run("publish", "-", "--to", "aero", text="# Handover").stderr
+        for name, file in late.items():
+            file.rename(name)
+        settle(3 * ROUND_SECONDS)
+        assert not chiara.files_with(b"qqhangar")
+    before = set(drive.glob("*/*"))
+    bruno.start()
+    assert "the mailbox has moved" in bruno.run("publish", "-", "--to", "aero", text="# Tail").stderr
+    assert set(drive.glob("*/*")) == before
+    assert "has moved away" in bruno.run("team", "mailbox", "aero", str(drive)).stderr
+    with closing(Visit(chromium, bruno)) as visit:
+        open_mailbox(page := visit.page)
+        expect(page.locator("main")).to_contain_text("The mailbox has moved: qqhangar")
+        page.get_by_label("Shared folder").fill(str(new))
+        page.get_by_role("button", name="Use the mailbox").click()
+        expect(page.locator("main")).to_contain_text("Followed the move")
+    anna.inside.offset += 40 * DAY_MS
+    hand_over(bruno, anna)
+    assert anna.titles("tail") == ["Tail"] and anna.control.mailbox("aero").followed == ("Bruno",)
+    assert not anna.titles("handover") and "Handover" in anna.run("team", "show", "aero").stdout
+    with closing(Visit(chromium, anna)) as visit:
+        visit.page.get_by_role("link", name="People", exact=True).click()
+        visit.page.locator("form[action$=accept] button").click()
+        expect(visit.page.locator("form[action$=accept]")).to_have_count(0)
+    assert anna.titles("handover") == ["Handover"] and "circle-withheld" not in alerts(anna)
+
+
+@pytest.mark.needs("chromium")
+def test_late_requests_wait_for_the_admin_and_the_guests_see_their_state(people, drive, tmp_path, chromium):
+    anna, bruno = people
+    chiara = InsideNode("Chiara", tmp_path)
+    anna.pkn("team", "new", "aero")
+    anna.control.use_mailbox("aero", str(drive))
+    anna.publish("# Wings", "--to", "aero")
+    link = anna.pkn("invite", "--team", "aero")["invitation"]
+    anna.stop()
+    with running(chiara):
+        for guest in (bruno, chiara):
+            guest.pkn("join", link, "--mailbox", str(drive))
+    for one in (anna, bruno, chiara):
+        one.inside.offset += 9 * DAY_MS
+    assert "30 days to decide" in bruno.run("status").stderr
+    hand_over(bruno, anna)
+    assert "mailbox-guests" in alerts(anna)
+    anna.pkn("team", "mailbox", "aero", "--decline", "chiara")
+    with closing(Visit(chromium, anna)) as visit:
+        open_mailbox(page := visit.page)
+        page.get_by_role("button", name="Let them in").click()
+        expect(page.locator("main")).not_to_contain_text("asked to join")
+    hand_over(anna, bruno)
+    assert bruno.titles("wings") == ["Wings"]
+    with running(chiara):
+        settle(ROUND_SECONDS)
+        assert "has ended: this invitation has expired" in chiara.run("status").stderr
+
+
+def test_deletions_say_where_they_are_and_another_teams_place_is_not_taken(people, drive, tmp_path):
+    anna, bruno = people
+    team_page("# Wings", anna, bruno)
+    tail = anna.publish("# Tail", "--to", "aero")
+    settle()
+    (other := tmp_path / "other").mkdir()
+    bruno.pkn("team", "new", "choir")
+    bruno.control.use_mailbox("choir", str(other))
+    bruno.stop()
+    settle()
+    assert "1 deletion for aero: on this computer only" in anna.run("retract", tail, "--yes").stderr
+    anna.control.use_mailbox("aero", str(drive))
+    assert "another team" in anna.run("team", "mailbox", "aero", str(other)).stderr
+    assert "2 deletions for aero: put into" in anna.run("edit", "Wings", "--to", "private", "--yes").stderr
+    drive.rename(tmp_path / "gone")
+    settle(3 * ROUND_SECONDS)
+    assert "on this computer only; the mailbox does not work" in anna.run("status").stderr
+    bruno.start()
+    bruno.connect(anna)
+    settle()
+    assert anna.pkn("status")["undelivered"] == []
+
+
+def test_a_request_by_a_withdrawn_link_stays_refused(people, drive):
+    anna, bruno = people
+    anna.pkn("team", "new", "aero")
+    anna.control.use_mailbox("aero", str(drive))
+    link = anna.pkn("invite", "--team", "aero")
+    anna.pkn("invite", "remove", str(link["number"]))
+    anna.stop()
+    bruno.pkn("join", link["invitation"], "--mailbox", str(drive))
+    anna.inside.offset += 9 * DAY_MS
+    hand_over(bruno, anna)
+    assert "no requests" in anna.run("team", "mailbox", "aero", "--admit", "Bruno").stderr
+    hand_over(anna, bruno)
+    assert "has removed this invitation" in bruno.run("status").stderr

@@ -9,12 +9,14 @@ from typing import Any
 from pkn_protocol.mailbox import reading, writing
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS, MINUTE_MS
 from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.shelf import Shelf
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import DeviceRetraction
-from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Remove
+from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Mailbox, Remove
 from pkn_protocol.teams.log import ChangeLog
 from tests.protocol.mailbox.machines import (
     CIRCLES,
+    RECORD_BYTES,
     SECTION,
     TEAM,
     Cloud,
@@ -28,7 +30,7 @@ from tests.protocol.mailbox.machines import (
 STEPS = 60
 _ADMINS = (b"A", b"B")
 _ACTS = {"visit": 24, "write": 30, "erase": 7, "remove": 3, "add": 2, "knock": 2, "leave": 1, "meet": 4}
-_ACTS |= {"pair": 2, "lose_device": 6, "pause": 3}
+_ACTS |= {"pair": 2, "lose_device": 6, "pause": 3, "walk_out": 1, "move": 1, "limit_uploads": 1}
 _MISHAPS = {"lose_file": 6, "bring_back": 4, "damage": 2, "wipe": 1, "back_up": 3, "restore": 3}
 
 
@@ -39,6 +41,7 @@ class Life(Cloud):
         super().__init__(seed)
         self.is_faulty = bool(seed % 2)
         self.backups: dict[Machine, Home] = {}
+        self._moved_at = 0
         self.erased: set[Cid] = set()
         self.anna, *others = [Machine(self, one.encode(), has_mailbox=one != "Z") for one in people]
         seats = [Add(one.me, admin=one.me in _ADMINS) for one in self.machines]
@@ -54,10 +57,14 @@ class Life(Cloud):
         acts, failed, stored = _ACTS | (_MISHAPS if self.is_faulty else {}), set(), set[Cid]()
         for act in self.chance.choices(list(acts), list(acts.values()), k=STEPS):
             getattr(self, act)(self.chance.choice(self.machines))
-            before, stored = stored, {one.id for file in self._listed() for one in file.records}
+            before, stored = (
+                stored,
+                {one.id for name in set[str]().union(*self.places) for one in self.files[name].records},
+            )
             if not self.is_faulty and (lost := before - stored - self.erased) and lost - self._doubtful():
                 failed.add("a faultless storage dropped the last copy of a record")
         ends = self.calm()
+        failed.update(self._check_marks())
         self._forge()
         self.now += DAY_MS
         ends &= self.calm()
@@ -88,6 +95,8 @@ class Life(Cloud):
             machine.sync(share)
             machine.round()
             machine.sync(share)
+            if machine.is_left and share == 1 and machine.membership().is_member:
+                machine.follow()
 
     def pause(self, _: Machine) -> None:
         self.now += self.chance.choice((10 * MINUTE_MS, HOUR_MS, DAY_MS))
@@ -128,6 +137,25 @@ class Life(Cloud):
             machine.has_left = True
             self.visit(machine)
 
+    def walk_out(self, machine: Machine) -> None:
+        """Post a last page, and leave or be removed before anybody has read it."""
+        if circles := list(filter(machine.may_write, CIRCLES)):
+            machine.write(circles[-1])
+            self.visit(machine, 1)
+            self.chance.choice((self.leave, self.remove))(machine)
+
+    def move(self, _: Machine) -> None:
+        if self.anna.may_write():
+            self.places.append(set())
+            self._moved_at = len(self.files)
+            self.anna.sign(Mailbox("new", moves=True), Mailbox("new"))
+            self.anna.follow()
+            self.backups.pop(self.anna, None)
+            self.visit(self.anna, 1)
+
+    def limit_uploads(self, _: Machine) -> None:
+        self.upload_bytes = self.chance.choice((2, 5)) * RECORD_BYTES
+
     def meet(self, machine: Machine) -> None:
         machine.meet(self.chance.choice(self.machines))
 
@@ -152,10 +180,10 @@ class Life(Cloud):
             machine.home = home
 
     def lose_file(self, _: Machine) -> None:
-        self.listed -= self._sample(sorted(self.listed), 2)
+        self.listed.difference_update(self._sample(sorted(self.listed), 2))
 
     def bring_back(self, _: Machine) -> None:
-        self.listed |= self._sample(list(self.files), 8)
+        self.listed.update(self._sample(list(self.files)[self._moved_at :], 8).difference(*self.places))
 
     def damage(self, _: Machine) -> None:
         self.damaged |= self._sample(
@@ -214,6 +242,20 @@ class Life(Cloud):
                     record = Record(self.new_id(), machine.me, key, is_forged=True)
                     machine.put(Kind.PACK, cover, ChangeLog(team.id), needs=(key, key), records=[record])
                     machine.sync()
+
+    def _check_marks(self) -> Iterator[str]:
+        """Anna holds each marked record, and so all readers do, or she is shown its pack."""
+        anna, known = self.anna, self.erased | self.anna.home.records.keys()
+        for team in anna.teams():
+            for catalogue in anna.home.catalogues.values():
+                shelf = Shelf(anna.shelf(team.id).here, catalogue.entries)
+                for pack in (*reading.unread_packs(shelf), *reading.locked_packs(shelf)):
+                    known.update(one.id for one in self.files[pack.name].records)
+        # The storage may lose the only copy, and nothing of a lost device is believed.
+        for machine in () if self.is_faulty else self.machines:
+            is_lost = any(person == machine.me for person, _ in anna.team().log.lost)
+            if not is_lost and any(one.id not in known for one in machine.marked):
+                yield "a record that was put into the mailbox is dropped in silence"
 
     def _check_members(self) -> Iterator[str]:
         for team in self.anna.teams():
@@ -288,7 +330,12 @@ class Life(Cloud):
             if any(one.id in gone for file in due for one in file.records):
                 yield "an erased record stays in the storage"
             kept = [one for one in anna.shelf(team.id).files.values() if one.is_sound]
-            if is_late and len(kept) > 2 * writing.MERGED * len(team.epochs) + 3 * len(self.machines):
+            may_merge = self.upload_bytes == writing.PACK_BYTES
+            if (
+                is_late
+                and may_merge
+                and len(kept) > 2 * writing.MERGED * len(team.epochs) + 3 * len(self.machines)
+            ):
                 yield "too many files stay"
         # Damage that no member has noticed cannot be mended.
         if self.damaged & self.listed <= {name for _, said in anna.shelf().receipts for name in said.damaged}:

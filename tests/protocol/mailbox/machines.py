@@ -6,6 +6,7 @@ Each machine has its own copy of the storage. Uploads, downloads and deletions a
 from __future__ import annotations
 
 import random
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
@@ -16,6 +17,7 @@ from pkn_protocol.mailbox import reading, receipts, writing
 from pkn_protocol.mailbox.bodies import Knock, Message
 from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, Contents, Entry, Status
 from pkn_protocol.mailbox.files import Cover, Kind, Lock
+from pkn_protocol.mailbox.moving import is_left
 from pkn_protocol.mailbox.shelf import Holding, Shelf, Standpoint
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Act, Add, Change, Key, Lost, Remove
@@ -23,8 +25,10 @@ from pkn_protocol.teams.disputes import disputed_causes, is_witness, judge
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.sections import due_people, removals_by
 from pkn_protocol.teams.team import Team
+from pknd.network.mailbox.uploads import UploadLimit
 
 TEAM, SECTION = CIRCLES = "team", "section"
+RECORD_BYTES = 30_000
 Devices = frozenset[tuple[AuthorId, DeviceId]]
 
 
@@ -56,7 +60,7 @@ class File:
 
     def __post_init__(self) -> None:
         self.lock = Lock.of(self.name.encode(), (self.cover.secret, *self.needs))
-        self.size = 1 + 30_000 * len(self.records)
+        self.size = 1 + RECORD_BYTES * len(self.records)
 
 
 class Opened(NamedTuple):
@@ -76,12 +80,23 @@ class Home:
     records: dict[Cid, Record] = field(default_factory=dict)
     parts: frozenset[str] = frozenset()
     arrivals: dict[Cid, int] = field(default_factory=dict)
-    catalogue: Catalogue = field(default_factory=Catalogue)
+    at: int = 0
+    """The place of the present round, and else the last one that the user has named."""
+    catalogues: dict[int, Catalogue] = field(default_factory=dict)
+    move: Cid | None = None
+
+    @property
+    def catalogue(self) -> Catalogue:
+        return self.catalogues[self.at]
 
     def copy(self) -> Home:
-        catalogue = Catalogue(self.catalogue.entries.values())
-        return Home(
-            {**self.logs}, self.devices, self.keys, {**self.records}, self.parts, {**self.arrivals}, catalogue
+        catalogues = {at: Catalogue(one.entries.values()) for at, one in self.catalogues.items()}
+        return replace(
+            self,
+            logs={**self.logs},
+            records={**self.records},
+            arrivals={**self.arrivals},
+            catalogues=catalogues,
         )
 
 
@@ -94,10 +109,15 @@ class Cloud:
     def __init__(self, seed: int) -> None:
         self.chance, self._numbers, self.now = random.Random(seed), count(1), 10**12
         self.files: dict[str, File] = {}
-        self.listed: set[str] = set()
+        self.places: list[set[str]] = [set()]
+        self.upload_bytes = writing.PACK_BYTES
         self.damaged: set[str] = set()
         self.machines: list[Machine] = []
         self.requests = 0
+
+    @property
+    def listed(self) -> set[str]:
+        return self.places[-1]
 
     def new_id(self) -> Any:
         return b"%06d" % next(self._numbers)
@@ -118,10 +138,14 @@ class Machine:
         self.has_left = self.waits = False
         self.delivered: set[Cid] = set()
         self.ever_held: set[Cid] = set()
-        self._folder: set[str] = set()
-        self._queue: list[tuple[bool, str]] = []
+        self.marked: set[Record] = set()
+        """All that was ever shown as "put into the mailbox"."""
+        self._folders = defaultdict[int, set[str]](set)
+        self._queues = defaultdict[int, list[tuple[bool, str]]](list)
+        self._limit = UploadLimit()
         self._turn = writing.Turn()
-        self._idle: object = None
+        self._idle: dict[int, object] = {}
+        self.follow()
         cloud.machines.append(self)
 
     # What a daemon does without a mailbox
@@ -232,15 +256,32 @@ class Machine:
 
     # The sync client
 
+    def follow(self) -> None:
+        """Name the latest place."""
+        self.home.at, self.home.move = len(self.cloud.places) - 1, self.team().mailbox_move
+        self.home.catalogues.setdefault(self.home.at, Catalogue())
+
+    @property
+    def is_left(self) -> bool:
+        home = self.home
+        return home.at != max(home.catalogues) or is_left(
+            self.team(), home.catalogue.entries.values(), home.move
+        )
+
+    @property
+    def _folder(self) -> set[str]:
+        return self._folders[self.home.at]
+
     def sync(self, share: float = 1) -> None:
-        cloud, queue, self._queue = self.cloud, self._queue, []
-        for is_put, name in queue:
-            if cloud.chance.random() >= share or (True, name) in self._queue:
-                self._queue.append((is_put, name))
-            else:
-                (cloud.listed.add if is_put else cloud.listed.discard)(name)
-        differing = (self._folder ^ cloud.listed) - {name for _, name in self._queue}
-        self._folder ^= {one for one in sorted(differing) if cloud.chance.random() < share}
+        for at, listed in enumerate(self.cloud.places):
+            chance, queue, later = self.cloud.chance, self._queues.pop(at, []), self._queues[at]
+            for is_put, name in queue:
+                if chance.random() >= share or (True, name) in later:
+                    later.append((is_put, name))
+                else:
+                    (listed.add if is_put else listed.discard)(name)
+            differing = (self._folders[at] ^ listed) - {name for _, name in later}
+            self._folders[at] ^= {one for one in sorted(differing) if chance.random() < share}
 
     def put(self, kind: Kind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> None:
         file = File(name or self.cloud.new_name(kind), kind, cover, log, **fields)
@@ -251,12 +292,22 @@ class Machine:
 
     def _request(self, name: str, *, is_put: bool) -> None:
         (self._folder.add if is_put else self._folder.discard)(name)
-        self._queue.append((is_put, name))
+        self._queues[self.home.at].append((is_put, name))
         self.cloud.requests += 1
 
     # A round, in the daemon's order
 
     def round(self) -> None:
+        waited, waits = self.waits, False
+        for at in sorted(self.home.catalogues):
+            self.home.at, self.waits = at, waited
+            self._round()
+            waits |= self.waits
+        self.waits = waits
+        if not self.is_left:
+            self.home.move = self.team().mailbox_move
+
+    def _round(self) -> None:
         home = self.home
         state = (
             *home.logs.values(),
@@ -269,7 +320,7 @@ class Machine:
         )
         home.catalogue.changed.clear()
         home.catalogue.note_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
-        if not home.catalogue.changed and not self.waits and state == self._idle:
+        if not home.catalogue.changed and not self.waits and state == self._idle.get(home.at):
             return
         for entry in reading.files_to_check(self._entries(), self.device, self.now):
             if self._is_whole(entry):
@@ -279,7 +330,7 @@ class Machine:
             any(one.missing_since or one.status is Status.DAMAGED for one in self._entries())
             and self.may_write()
         )
-        self._idle = None if home.catalogue.changed else state
+        self._idle[home.at] = None if home.catalogue.changed else state
 
     def shelf(self, circle: str = TEAM) -> Shelf:
         return Shelf(self._standpoint(circle), self.home.catalogue.entries)
@@ -295,7 +346,7 @@ class Machine:
         held = {
             one.id: Holding(
                 one.epoch,
-                1,
+                RECORD_BYTES,
                 one.author == self.me,
                 home.parts.issuperset(one.parts) if one.parts else None,
                 one.parts,
@@ -391,6 +442,11 @@ class Machine:
                 self.home.catalogue.put(entry)
             if shelf.here.is_member and self.me in shelf.here.team.admins:
                 self._administer(shelf)
+        if self.is_left:
+            self.write_letters(self.shelf())
+            for shelf in map(self.shelf, circles):
+                self._fetch_parts(shelf)
+            return False
         for shelf in map(self.shelf, circles):
             waits |= self._write(shelf, has_turn=has_turn)
         self._turn.follow(
@@ -434,8 +490,12 @@ class Machine:
             catalogue.forget(name)
         shelf = Shelf(here, catalogue.entries) if catalogue.changed else shelf
         self.write_letters(shelf)
-        posting = writing.plan_posting(shelf, has_turn=has_turn)
+        posting = writing.plan_posting(shelf, has_turn=has_turn, limit=self._limit.pack_bytes)
         for plan in posting.packs:
+            if len(plan.records) * RECORD_BYTES > self.cloud.upload_bytes:
+                if self._limit.narrow(here, plan):
+                    return self._write(self.shelf(log.circle), has_turn=has_turn)
+                return True
             lacking = set(plan.records) - self.home.records.keys()
             old = [catalogue.entries[name] for name in plan.replaces]
             if not all(self._is_whole(one) for one in old if lacking & one.contents.records):
@@ -450,17 +510,20 @@ class Machine:
         shelf = Shelf(here, catalogue.entries) if posting.packs else shelf
         if receipt := receipts.plan_receipt(shelf):
             self.put(Kind.RECEIPT, receipt[0], log, message=receipt[1])
-        self.home.parts |= {
-            name for one in reading.parts_to_fetch(shelf) for name in here.held[one].parts or ()
-        }
+        self._fetch_parts(shelf)
         for name in [name for one in posting.parts for name in here.held[one].parts or ()]:
             if shelf.needs_part(name):
                 self.put(Kind.PART, here.make_cover(), log, name)
         self.delivered |= receipts.delivered_records(shelf)
+        self.marked.update(self.home.records[one] for one in receipts.stored_records(shelf))
         return posting.waits
 
+    def _fetch_parts(self, shelf: Shelf) -> None:
+        held = shelf.here.held
+        self.home.parts |= {name for one in reading.parts_to_fetch(shelf) for name in held[one].parts or ()}
+
     def write_letters(self, shelf: Shelf) -> None:
-        for plan in writing.plan_letters(shelf):
+        for plan in (writing.plan_move_notices if self.is_left else writing.plan_letters)(shelf):
             log = shelf.log
             if plan.kind is Kind.NOTICE:
                 log = ChangeLog(log.circle).extended(log.between((), plan.cover.heads))

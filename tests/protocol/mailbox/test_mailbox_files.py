@@ -14,12 +14,14 @@ from pkn_protocol.mailbox import bodies
 from pkn_protocol.mailbox.files import BadFile, Envelope, Kind, Signer, seal_file
 from pkn_protocol.mailbox.parts import open_part
 from pkn_protocol.records.cbor import CidLink
+from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.records.model import Unknown
 from pkn_protocol.teams.changes import Mailbox, Merge, read_change
 from pkn_protocol.teams.team import Team
 from tests.support.sizes import examples
 from tests.vectors import mailbox as v
+from tests.vectors.mailbox import MOVED
 
 FILES = v.sealed_files()
 SECRETS = [one.secret for one in v.EPOCHS]
@@ -122,3 +124,8 @@ def test_a_full_link_has_room_for_the_mark_of_a_mailbox() -> None:
         invitation.Kind.CIRCLE, bytes(16), v.LINK, 0, fitting, (), bytes(12), mailbox=True
     )
     assert invitation.decode_invitation(invitation.encode_invitation(link)) == link
+
+
+def test_a_move_has_the_empty_hint_that_earlier_releases_read_as_an_end() -> None:
+    record = decode_record(MOVED.changes[-1].block)
+    assert record.extra["hint"] == "" and read_change(record).act == Mailbox("Aero, in OneDrive", moves=True)

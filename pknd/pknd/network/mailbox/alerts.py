@@ -33,6 +33,9 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
         yield Alert(
             "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
         )
+    if box.locked_by:
+        text = f"{view.listed(box.locked_by)} left work in {mailbox} under a key that this computer lacks"
+        yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
     if team and team.mailbox_move and view.me in team.admins:
         age = now - team.log[team.mailbox_move].time
         if state.not_followed and age < KEPT_MS:

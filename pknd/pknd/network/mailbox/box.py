@@ -88,6 +88,11 @@ class Mailbox:
         return {person: one for person, one in found.items() if person not in blocked}
 
     @property
+    def locked_by(self) -> set[AuthorId]:
+        """The former members whose packs this admin cannot open."""
+        return self._opened[1].locked_by - self._around.people.view.blocked if self._opened else set()
+
+    @property
     def is_left(self) -> bool:
         """Whether the team has moved away from this place."""
         return bool(
@@ -180,10 +185,14 @@ class Mailbox:
     async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
         await self.flush()
         async with self._lock:
-            if not self._is_locked_out:
+            saved, store, unread = self.saved, self._env.store, UNREAD_WORK.of(self.saved.number)
+            if not (self._is_locked_out or (saved.left_at and saved.failure == Failure.GONE)):
                 await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
-            elif await self._env.store.read(UNREAD_WORK.of(self.saved.number).get):
-                raise PlaceError(Failure.LOGIN, self.saved.problem)
+            elif await store.read(unread.get):
+                # The place may be lost for good. Otherwise its next round lists the work again.
+                await store.write(unread.remove)
+                message = f"some of that work cannot be fetched: {saved.problem}"
+                raise PlaceError(Failure.UNREACHABLE, message, "mend that, or accept again for the rest")
 
     async def decide(self, guest: AuthorId, *, admits: bool) -> None:
         async with self._lock:
@@ -257,6 +266,7 @@ class Mailbox:
                 goes_on = await self._round(stamp)
             finally:
                 await storage.save(self.saved.number)
+            await self._change(replace(self.saved, refusals=0))
             problem, self._last_round = storage.problem(), self._env.now()
         except DomainError as error:
             is_passing = not isinstance(error, PlaceError) or error.kind is Failure.UNREACHABLE
@@ -274,7 +284,7 @@ class Mailbox:
     async def _note_health(self, problem: DomainError | None) -> None:
         saved, now = self.saved, self._env.now()
         if problem is None:
-            await self._change(replace(saved, failing_since=0, failure="", problem="", advice="", refusals=0))
+            await self._change(replace(saved, failing_since=0, failure="", problem="", advice=""))
             return
         if not saved.problem:
             log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)

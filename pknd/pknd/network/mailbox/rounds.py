@@ -9,7 +9,13 @@ from functools import partial
 
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.mailbox.files import Kind
-from pkn_protocol.mailbox.reading import cover_secrets, packs_to_retry, parts_to_fetch, unread_packs
+from pkn_protocol.mailbox.reading import (
+    cover_secrets,
+    locked_packs,
+    packs_to_retry,
+    parts_to_fetch,
+    unread_packs,
+)
 from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
 from pkn_protocol.mailbox.shelf import Shelf, Standpoint
 from pkn_protocol.mailbox.writing import Posting, Turn, mark_void, plan_deletions, plan_posting
@@ -50,6 +56,7 @@ class Rounds:
         self._accepted: set[Cid] = set()
         """The store may refuse an accepted record, which then needs no further decision."""
         self.held_back: dict[str, dict[Cid, str]] = {}
+        self.locked_by: set[AuthorId] = set()
         self.guests: dict[AuthorId, LateGuest] = {}
 
     async def run(self, teams: Sequence[Team], number: int, *, began: int, is_left: bool) -> None:
@@ -70,6 +77,8 @@ class Rounds:
         if views != self._env.store.changes.count(Topic.PEOPLE):
             heres = [await self._standpoint(team) for team in teams]
         await self._note_unread(heres, packs, number)
+        managed = (one for one in shelves if one.here.me in one.here.team.admins)
+        self.locked_by = {pack.cover.author for one in managed for pack in locked_packs(one)}
         self.guests = late_guests(self._shelf(heres[0]))
         if heres[0].team.mailbox_move != teams[0].mailbox_move:
             self.again_at = self._env.now()  # The place must be judged again.

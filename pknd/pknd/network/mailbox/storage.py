@@ -200,10 +200,10 @@ class Storage:
             try:
                 await self.place.delete(self._placeholders.get(name, name))
             except PlaceError as error:
-                if error.kind is Failure.LOGIN:
-                    raise
-                self.failures[name], failed = error, failed + 1
-                if failed >= _MOST_FAILURES:
+                # Apache refuses a deletion as it does a password, and that must not stop the rest.
+                is_login, failed = error.kind is Failure.LOGIN, failed + 1
+                self.failures[name] = PlaceError(Failure.DENIED, error.message) if is_login else error
+                if is_login or failed >= _MOST_FAILURES:
                     return
             else:
                 self.catalogue.forget(name)

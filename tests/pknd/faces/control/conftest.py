@@ -75,9 +75,6 @@ class AllDelivered:
 
     async def deliver(self) -> None: ...
 
-    def troubles(self) -> list[str]:
-        return []
-
     async def at_parting(self) -> tuple[()]:
         return ()
 
@@ -91,6 +88,9 @@ class ScriptedServices:
 
     def __getattr__(self, name: str) -> None:
         """Let the server bind the routes that no test here calls."""
+
+    def troubles(self) -> list[str]:
+        return []
 
     async def status(self) -> Status:
         return Status(

@@ -13,15 +13,17 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.mailbox.files import FILE_BYTES, Kind, name_of
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import Folder
-from tests.support.apart import Apart, alerts, awake, visit
+from tests.support.apart import Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused
 from tests.support.homes import back_up, go_back
-from tests.support.machines import readable, write
+from tests.support.machines import another_machine, join, readable, write
+from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE
 
 pytestmark = pytest.mark.slow
+FORM = f"/circle/mailbox?name={CIRCLE}"
 
 
 async def test_small_packs_are_merged_and_an_idle_round_is_one_listing(tmp_path: Path) -> None:
@@ -139,3 +141,76 @@ async def test_a_restored_backup_gets_its_later_pages_back(tmp_path: Path) -> No
     go_back(anna)
     async with awake(anna):
         assert readable(anna) == {"Later"}
+
+
+async def test_placeholders_count_against_the_mailbox_over_a_restart(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna):
+        await write(anna, "Handbook", CIRCLE)
+    [pack] = team.files("pack")
+    placeholder = pack.rename(pack.with_name(f".{pack.name}.icloud"))
+    for expected in ([], ["mailbox-failing"]):
+        async with awake(bruno) as daemon:
+            assert await alerts(daemon) == expected
+            async with browser_of(daemon) as browser:
+                shown = (await browser.get(FORM))[1]
+            assert "check the mailbox" in shown and "1 file cannot be read" in shown
+        team.skip(hours=2)
+    placeholder.rename(pack)
+    async with awake(bruno) as daemon:
+        assert readable(bruno) == {"Handbook"} and await daemon.network.deliveries.stage_in_teams() == "safe"
+        with patch.object(Folder, "read", return_value=None):
+            await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "unreachable")
+
+
+async def test_a_wrong_password_is_tried_twice_and_then_after_hours(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna")
+    [anna] = await team.found()
+    with patch.object(Folder, "list", side_effect=place.denied("drive", is_login=True)) as logins:
+        for expected in (2, 2, 3):
+            await visit(anna, seconds=200)
+            assert logins.call_count == expected
+            team.skip(hours=4)
+    async with awake(anna) as daemon:
+        assert await alerts(daemon) == ["mailbox-failing"]
+        async with browser_of(daemon) as browser:
+            assert "the right password" in (await browser.get(FORM))[1]
+            await browser.send("/circle/mailbox", name=CIRCLE, place=str(team.drive))
+        assert not await alerts(daemon)
+
+
+async def test_an_upload_limit_holds_back_only_larger_items_and_names_them(tmp_path: Path) -> None:
+    team, upload = Apart(tmp_path, "Anna", "Bruno"), Folder.write
+    anna, bruno = await team.found()
+
+    async def limited(folder: Folder, name: str, data: bytes) -> None:
+        if len(data) > 1 << 20:
+            raise place.PlaceError(place.Failure.TOO_LARGE, "too large")
+        await upload(folder, name, data)
+
+    with patch.object(Folder, "write", limited):
+        async with awake(anna):
+            for size in (1_100_000, 1_048_400, 899_000, 400_000):
+                await publish_file(anna, size)
+        async with awake(bruno):
+            assert rows(bruno, "SELECT size FROM payload WHERE complete") == {(899_000,), (400_000,)}
+        async with awake(anna) as daemon:
+            async with browser_of(daemon) as browser:
+                shown = (await browser.get(FORM))[1]
+            assert shown.count("only over a connection") == 2 and "scan-1100000" in shown
+            [group] = await daemon.network.deliveries.undelivered()
+            assert (group.stage, group.files) == ("local", 2) and "upload" in str(group.reason)
+    await visit(anna)
+    async with awake(bruno):
+        assert len(rows(bruno, "SELECT size FROM payload WHERE complete")) == 4
+
+
+async def test_a_private_note_says_that_no_mailbox_takes_it_to_the_other_machine(tmp_path: Path) -> None:
+    [anna] = await Apart(tmp_path, "Anna").found()
+    async with awake(anna) as daemon:
+        diary = await write(anna, "Diary", "private")
+        assert await daemon.network.deliveries.of_record(diary) is None
+        await join(another_machine(anna), anna)
+        await settle()
+        assert "needs a connection" in str(await daemon.network.deliveries.of_record(diary))

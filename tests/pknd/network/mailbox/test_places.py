@@ -13,7 +13,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from aiohttp import test_utils, web
+from aiohttp import ThreadedResolver, test_utils, web
 from yarl import URL
 
 from pknd.base.errors import DomainError
@@ -265,3 +265,18 @@ def test_a_wrong_or_unsafe_address_is_refused(tmp_path, text):
     with pytest.raises(DomainError) as caught:
         check_address(text.format(tmp_path), tmp_path / "home")
     assert "tail" not in caught.value.line()
+
+
+@pytest.mark.parametrize("is_told", [True, False])
+async def test_s3_takes_the_bucket_in_the_hosts_name(tmp_path, monkeypatch, is_told):
+    look_up = socket.getaddrinfo
+    monkeypatch.setattr("aiohttp.connector.DefaultResolver", ThreadedResolver)
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest, **more: look_up("127.0.0.1", *rest, **more))
+    refusals = [] if is_told else [(403, {}, "<Error><Code>PathStyleDomainForbidden</Code></Error>")]
+    async with answering(*refusals, (200, {}, "")) as (host, requests):
+        name, path = ("team.s3.localhost", "Aero?style=virtual") if is_told else ("s3.localhost", "team/Aero")
+        async with opened(f"s3+http://{host.replace('127.0.0.1', name)}/{path}", tmp_path) as place:
+            await place.write("a.pkn", b"a")
+    assert (
+        requests[-1].host.startswith("team.s3.localhost:") and requests[-1].path == "/Aero/pkn-mailbox/a.pkn"
+    )
