@@ -6,13 +6,18 @@ from collections.abc import Collection
 
 from pkn_protocol.mailbox.catalogue import Entry
 from pkn_protocol.mailbox.files import Cover, Kind
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.team import Team
 
 
-def is_left(team: Team, entries: Collection[Entry], confirmed: Cid | None) -> bool:
+def is_left(
+    team: Team, entries: Collection[Entry], confirmed: Cid | None, device: DeviceId | None = None
+) -> bool:
     """Tell whether the team has moved away from a place. It was current after the move `confirmed`."""
     if (move := team.mailbox_move) is None:
+        return False
+    # A copy of the old folder may bring its notice along. The mover's letter then overrules it.
+    if (confirmed, device) == (move, team.log[move].by):
         return False
     later = _later_letters(team, entries)
     # Two addresses may lead to one storage, which then has the notice too.

@@ -120,10 +120,12 @@ def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
     earlier = {one for one, seat in seats if log.knows(move, seat)}
     guests = {one.cover.author for one in shelf.entries.values() if one.cover}
     guests.update(one for one, seat in seats if not log.knows(seat, move))
+    # A lost device may have made them believe that they are out.
+    misled = {one.cover.author for one in shelf.current(Kind.LETTER) if not shelf.knows_heads(one)}
     plans, written = [], {one.cover.digest for one in shelf.own(Kind.NOTICE)}
-    for readers, heads in ((earlier, {move}), ((guests & people) - earlier, {move, *log.heads})):
+    for readers, heads in ((earlier, {move}), ((guests - earlier | misled) & people, {move, *log.heads})):
         keys = [key for person in sorted(readers) for key in _recipients(here, person)]
-        if keys and (digest := derive(b"digest", move, *keys)) not in written:
+        if keys and (digest := derive(b"digest", *sorted(heads), *keys)) not in written:
             cover = here.make_cover(heads=heads, digest=digest)
             plans.append(LetterPlan(Kind.NOTICE, cover, dict.fromkeys(keys, ())))
     return plans

@@ -57,10 +57,7 @@ class Life(Cloud):
         acts, failed, stored = _ACTS | (_MISHAPS if self.is_faulty else {}), set(), set[Cid]()
         for act in self.chance.choices(list(acts), list(acts.values()), k=STEPS):
             getattr(self, act)(self.chance.choice(self.machines))
-            before, stored = (
-                stored,
-                {one.id for name in set[str]().union(*self.places) for one in self.files[name].records},
-            )
+            before, stored = stored, self._stored()
             if not self.is_faulty and (lost := before - stored - self.erased) and lost - self._doubtful():
                 failed.add("a faultless storage dropped the last copy of a record")
         ends = self.calm()
@@ -212,6 +209,13 @@ class Life(Cloud):
 
     def _listed(self) -> list[File]:
         return [self.files[one] for one in self.listed]
+
+    def _stored(self) -> set[Cid]:
+        names = set[str]().union(*self.places)
+        # A replacement that a limit has split can overtake its records.
+        if self.upload_bytes < writing.PACK_BYTES:
+            names.update(*(one.uploads() for one in self.machines))
+        return {one.id for name in names for one in self.files[name].records}
 
     def _doubtful(self) -> set[Cid]:
         """Find the records in packs of removed people and devices, which a replacement may leave out."""

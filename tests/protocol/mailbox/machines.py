@@ -265,12 +265,15 @@ class Machine:
     def is_left(self) -> bool:
         home = self.home
         return home.at != max(home.catalogues) or is_left(
-            self.team(), home.catalogue.entries.values(), home.move
+            self.team(), home.catalogue.entries.values(), home.move, self.device
         )
 
     @property
     def _folder(self) -> set[str]:
         return self._folders[self.home.at]
+
+    def uploads(self) -> list[str]:
+        return [name for queue in self._queues.values() for is_put, name in queue if is_put]
 
     def sync(self, share: float = 1) -> None:
         for at, listed in enumerate(self.cloud.places):

@@ -21,7 +21,7 @@ def frequent_merges(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     "seeds",
     [
-        (0, 1115, 1759, 1835, 2361, 2499),
+        (0, 1541, 1803, 1864, 1981, 2499),
         pytest.param(range(4, 54), marks=pytest.mark.slow),
         *(pytest.param(range(at, at + 100), marks=pytest.mark.long) for at in range(1000, 3000, 100)),
     ],

@@ -96,7 +96,8 @@ class Mailbox:
     def is_left(self) -> bool:
         """Whether the team has moved away from this place."""
         return bool(
-            self.saved.is_replaced or (self.team and is_left(self.team, self.entries, self.saved.move))
+            self.saved.is_replaced
+            or (self.team and is_left(self.team, self.entries, self.saved.move, self._env.keys.device))
         )
 
     @property
