@@ -14,16 +14,13 @@ def is_left(
     team: Team, entries: Collection[Entry], confirmed: Cid | None, device: DeviceId | None = None
 ) -> bool:
     """Tell whether the team has moved away from a place. It was current after the move `confirmed`."""
-    if (move := team.mailbox_move) is None:
-        return False
-    # A copy of the old folder may bring its notice along. The mover's letter then overrules it.
-    if (confirmed, device) == (move, team.log[move].by):
+    if team.mailbox_move in (None, confirmed):
         return False
     later = _later_letters(team, entries)
-    # Two addresses may lead to one storage, which then has the notice too.
-    if any(one.device == team.log[move].by for one in later):
-        return False
-    return has_notice(team, entries) or not (later or confirmed == move)
+    # A removed member could delete the notice, and copy later letters into the old place.
+    letters = (one.cover for one in entries if one.kind is Kind.LETTER and one.cover)
+    was_here = any(one.device == device and one.secret in team.log and one not in later for one in letters)
+    return was_here or has_notice(team, entries) or not later
 
 
 def has_notice(team: Team, entries: Collection[Entry]) -> bool:

@@ -178,7 +178,7 @@ def unread_packs(shelf: Shelf) -> list[File]:
 
 def locked_packs(shelf: Shelf) -> list[File]:
     """List the packs of former members under a key that has not reached this machine."""
-    packs = shelf.of_kind(Kind.PACK)
+    packs = shelf.of_kind(Kind.PACK) if shelf.here.team.has_past(shelf.here.me) else []
     replaced = {name for one in packs for name in shelf.replaced_by(one)}
     return [
         one

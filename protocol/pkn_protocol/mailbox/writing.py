@@ -11,6 +11,7 @@ from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
 from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind, derive
 from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.teams.changes import Lost
 from pkn_protocol.values import value_class
 
 T = TypeVar("T")
@@ -116,12 +117,11 @@ def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
     if move is None or not here.is_member or here.me not in here.team.admins:
         return []
     people = here.team.people
-    seats = [(one, seat.id) for one in people for seat, _ in log.seats(one)]
-    earlier = {one for one, seat in seats if log.knows(move, seat)}
+    earlier = {one for one in people for seat, _ in log.seats(one) if log.knows(move, seat.id)}
     guests = {one.cover.author for one in shelf.entries.values() if one.cover}
-    guests.update(one for one, seat in seats if not log.knows(seat, move))
+    guests.update(one for one in people for seat, _ in log.all_seats(one) if not log.knows(seat.id, move))
     # A lost device may have made them believe that they are out.
-    misled = {one.cover.author for one in shelf.current(Kind.LETTER) if not shelf.knows_heads(one)}
+    misled = people if any(not log.knows(move, one.id) for one, _ in log.acts(Lost)) else set()
     plans, written = [], {one.cover.digest for one in shelf.own(Kind.NOTICE)}
     for readers, heads in ((earlier, {move}), ((guests - earlier | misled) & people, {move, *log.heads})):
         keys = [key for person in sorted(readers) for key in _recipients(here, person)]

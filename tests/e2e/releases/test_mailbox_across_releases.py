@@ -87,7 +87,7 @@ def test_a_member_on_0_5_sees_the_old_place_end_and_catches_up_at_the_new_one(tm
     with running(olga):
         wait_for("the end", lambda: "has no mailbox" in olga.run("team", "mailbox", "aero").stdout)
         assert olga.pkn("team", "mailbox", "aero", str(new))["hint"] == "New"
-        wait_for("Anna's page", lambda: olga.titles("wings", "--local"))
+        wait_for("Anna's page", lambda: olga.titles("wings", "--local") == ["Wings"])
         olga.publish("# Tail", "--to", "aero")
     with awake(anna):
         assert anna.titles("tail") == ["Tail"] and anna.pkn("team", "mailbox", "aero")["followed"] == ["Olga"]

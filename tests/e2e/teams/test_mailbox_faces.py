@@ -224,6 +224,9 @@ def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, dri
     assert "the mailbox has moved" in bruno.run("publish", "-", "--to", "aero", text="# Tail").stderr
     assert set(drive.glob("*/*")) == before
     assert "has moved away" in bruno.run("team", "mailbox", "aero", str(drive)).stderr
+    for letter in new.glob("*/letter-*"):
+        (drive / letter.relative_to(new)).write_bytes(letter.read_bytes())
+    settle(3 * ROUND_SECONDS)
     with closing(Visit(chromium, bruno)) as visit:
         open_mailbox(page := visit.page)
         expect(page.locator("main")).to_contain_text("The mailbox has moved: qqhangar")

@@ -264,6 +264,8 @@ class Life(Cloud):
     def _check_members(self) -> Iterator[str]:
         for team in self.anna.teams():
             log, members = team.log, self._members(team.id)
+            # As over connections, a machine without the mailbox falls silent if it alone holds its removal.
+            members = [one for one in members if one.has_mailbox or one.me not in one.team().former]
             held = {one for member in members for one in member.home.records.values() if one.epoch in log}
             gone, parts = (
                 {one.erases for one in held},
@@ -271,8 +273,7 @@ class Life(Cloud):
             )
             if any(one.is_forged for one in held):
                 yield "a member took a forged record"
-            # As over connections, a machine without the mailbox falls silent if it alone holds its removal.
-            for member in (one for one in members if one.has_mailbox or one.me not in one.team().former):
+            for member in members:
                 due = [one for one in held if one.id not in gone and log.may_read(member.me, one.epoch)]
                 if member.team(team.id).log.heads != log.heads:
                     yield "members have different changes"

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.mailbox.bodies import Knock, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.mailbox.moving import has_notice
 from pkn_protocol.mailbox.writing import KEPT_MS
+from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.box import MOST_SHOWN, Mailbox
 from pknd.network.mailbox.places.place import Failure
 from pknd.network.mailbox.state import MailboxState
@@ -33,6 +36,9 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
         yield Alert(
             "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
         )
+    if team and view.me in team.admins and (names := ", ".join(_turned_away(box, team, now))):
+        text = f"{names} asked to join {state.name}, by a link that ended when a member left or was removed"
+        yield Alert("mailbox-refused", text, "send a new link if they are welcome")
     if box.locked_by:
         text = f"{view.listed(box.locked_by)} left work in {mailbox} under a key that this computer lacks"
         yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
@@ -64,7 +70,7 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
         )
     elif (
         silence >= SILENT_MS
-        and state.last_round
+        and (state.last_round or saved.problem)
         and not state.waits_until
         and view.readers(state.circle or "")
     ):
@@ -85,3 +91,18 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
             "mailbox-removal-pending",
             f"your removal of {people} is pending: no other member of {state.name} has confirmed it",
         )
+
+
+def _turned_away(box: Mailbox, team: Team, now: int) -> list[str]:
+    """Name the guests whom an admin's daemon lately refused, though their link was not withdrawn."""
+    refused = {
+        one.message.knock
+        for one in box.entries
+        if isinstance(one.message, Refusal) and now - one.found < SILENT_MS
+    }
+    return [
+        f"“{one.message.name}”"
+        for one in box.entries
+        if one.name in refused and isinstance(one.message, Knock) and one.cover
+        if one.cover.author not in team.people and team.link_state(one.cover.secret, 0) is JoinState.SUSPENDED
+    ][:MOST_SHOWN]

@@ -96,7 +96,7 @@ class Mailbox:
     def is_left(self) -> bool:
         """Whether the team has moved away from this place."""
         return bool(
-            self.saved.is_replaced
+            self.saved.left_at
             or (self.team and is_left(self.team, self.entries, self.saved.move, self._env.keys.device))
         )
 
@@ -178,16 +178,19 @@ class Mailbox:
 
     async def fetch(self, held: Held) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
-        with suppress(PlaceError):
+        try:
             if self._opened and not self.saved.refusals:
                 return await fetch_parts(self._env, self._opened[0], held)
+        except PlaceError as error:
+            if error.kind is Failure.LOGIN:
+                await self._note_health(error)
         return False
 
     async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
         await self.flush()
         async with self._lock:
             saved, store, unread = self.saved, self._env.store, UNREAD_WORK.of(self.saved.number)
-            if not (self._is_locked_out or (saved.left_at and saved.failure == Failure.GONE)):
+            if not (self._is_locked_out or (saved.left_at and saved.problem)):
                 await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
             elif await store.read(unread.get):
                 # The place may be lost for good. Otherwise its next round lists the work again.
@@ -267,7 +270,6 @@ class Mailbox:
                 goes_on = await self._round(stamp)
             finally:
                 await storage.save(self.saved.number)
-            await self._change(replace(self.saved, refusals=0))
             problem, self._last_round = storage.problem(), self._env.now()
         except DomainError as error:
             is_passing = not isinstance(error, PlaceError) or error.kind is Failure.UNREACHABLE
@@ -307,9 +309,7 @@ class Mailbox:
 
     async def _note_move(self) -> None:
         if not self.is_left:
-            await self._change(
-                replace(self.saved, left_at=0, move=self.team.mailbox_move if self.team else None)
-            )
+            await self._change(replace(self.saved, move=self.team.mailbox_move if self.team else None))
         elif not self.saved.left_at:
             await self._change(replace(self.saved, left_at=self._env.now()))
             await self.unmark()
@@ -347,6 +347,8 @@ class Mailbox:
     async def _list(self) -> None:
         storage, _ = await self._open()
         lost = await storage.relist()
+        # The password is right. A server may refuse an upload in the same words.
+        await self._change(replace(self.saved, refusals=0))
         if lost or self.saved.removal_vanished:
             pending, device = await self._pending(), self._env.keys.device
             has_vanished = any(

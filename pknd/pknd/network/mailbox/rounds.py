@@ -105,16 +105,22 @@ class Rounds:
     async def _note_unread(self, heres: Sequence[Standpoint], packs: Packs, number: int) -> None:
         """Tell the store which work of former members waits here for the user's decision."""
         rows, known, self._unread = list[list[object]](), self._unread, {}
+        stored = await self._env.store.read(UNREAD_WORK.of(number).get) or []
         for here in heres:
             waiting: dict[Cid, Unread] = {}
             for name, entry, _, _ in unread_packs(self._shelf(here)) if here.me in here.team.admins else ():
-                if (found := known[name] if name in known else await packs.list_unread(entry)) is not None:
+                found = known.get(name)
+                if found is None and entry.is_readable(here.now):
+                    found = await packs.list_unread(entry)
+                if found is None:
+                    found = {cid: Unread(*rest) for _, cid, *rest in stored if cid in entry.contents.records}
+                else:
                     self._unread[name] = found
-                    settled = self._accepted.union(entry.contents.erased)
-                    waiting |= {cid: found[cid] for cid in found.keys() - settled if cid not in here.held}
+                settled = self._accepted.union(entry.contents.erased)
+                waiting |= {cid: found[cid] for cid in found.keys() - settled if cid not in here.held}
             first = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
             rows += ([here.team.id, cid, *waiting[cid]] for cid in first[:_MOST_UNREAD])
-        if rows != (await self._env.store.read(UNREAD_WORK.of(number).get) or []):
+        if rows != stored:
             await self._env.store.write(lambda db: UNREAD_WORK.of(number).put(db, rows))
 
     async def _post(self, heres: Sequence[Standpoint], packs: Packs, *, began: int, has_turn: bool) -> None:

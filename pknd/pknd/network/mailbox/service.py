@@ -16,7 +16,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.mailbox.files import Kind as FileKind
-from pkn_protocol.mailbox.moving import is_left
+from pkn_protocol.mailbox.moving import followers, has_notice, is_left
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams import changes as acts
 from pkn_protocol.teams.sections import followed_team
@@ -131,6 +131,8 @@ class MailboxService:
                     f'you are in no team "{ref}", neither here nor in "{box.saved.address}"',
                     "check the name, and that the place has finished syncing; a newcomer needs an invitation",
                 )
+            if circle is not None and (said or me in circle.admins) and not yes:
+                self._check_owner(box, circle)
             moves = bool(said) and self._judge_place(box, is_new_hint=hint not in (None, said), yes=yes)
             if circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
                 if me not in circle.admins:
@@ -141,6 +143,14 @@ class MailboxService:
         await asyncio.gather(*(one.flush() for one in self.places_of(box)))
         return await self.state(box)
 
+    def _check_owner(self, box: Mailbox, circle: AnyCircle) -> None:
+        """Ask before a place is taken that has letters of other teams only."""
+        address, log = box.saved.address, box.team.log if box.team else ()
+        covers = [one.cover for one in box.entries if one.kind is FileKind.LETTER and one.lock]
+        is_known = any((one.saved.circle, one.saved.address) == (circle.id, address) for one in self.named)
+        if covers and not is_known and not any(one and one.secret in log for one in covers):
+            raise question(f'"{address}" has the mailbox of another team', f"name the place of {circle.name}")
+
     def _judge_place(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
         """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
         team, address = box.teams[0], box.saved.address
@@ -148,22 +158,18 @@ class MailboxService:
         is_in_use = old is not None and not old.is_left
         if old and is_in_use and old.saved.address == address:
             return False
-        covers = [one.cover for one in box.entries if one.kind is FileKind.LETTER and one.lock]
-        is_ours = any(one and one.secret in team.log for one in covers)
-        if covers and not is_ours and not yes:
-            raise question(
-                f'"{address}" has the mailbox of another team', f"that of {team.name} is: {team.mailbox}"
-            )
+        is_ours = any(one.cover and one.cover.secret in team.log for one in box.entries)
+        is_doubtful = is_left(team, box.entries, None)
         if is_new_hint:
-            return is_in_use or box.is_left or not is_ours
-        if is_left(team, box.entries, team.mailbox_move):
+            return is_in_use or is_doubtful or not is_ours
+        if has_notice(team, box.entries) and not followers(team, box.entries):
             raise conflict(
                 f'the mailbox of {team.name} has moved away from "{address}"',
                 f"name its new place: {team.mailbox}",
             )
-        if (box.is_left or (old and not is_ours)) and not yes:
+        if (is_doubtful or (old and not is_ours)) and not yes:
             raise question(
-                f'"{address}" has no current file of {team.name}, so the members may not look there',
+                f'"{address}" may not be the place where the members of {team.name} look now',
                 "let it finish syncing; an admin moves the mailbox by giving a new hint too",
             )
         return False

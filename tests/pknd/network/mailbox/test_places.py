@@ -272,7 +272,9 @@ async def test_s3_takes_the_bucket_in_the_hosts_name(tmp_path, monkeypatch, is_t
     look_up = socket.getaddrinfo
     monkeypatch.setattr("aiohttp.connector.DefaultResolver", ThreadedResolver)
     monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest, **more: look_up("127.0.0.1", *rest, **more))
-    refusals = [] if is_told else [(403, {}, "<Error><Code>PathStyleDomainForbidden</Code></Error>")]
+    refusals: list[Any] = (
+        [] if is_told else [(403, {}, "<Error><Code>PathStyleDomainForbidden</Code></Error>")]
+    )
     async with answering(*refusals, (200, {}, "")) as (host, requests):
         name, path = ("team.s3.localhost", "Aero?style=virtual") if is_told else ("s3.localhost", "team/Aero")
         async with opened(f"s3+http://{host.replace('127.0.0.1', name)}/{path}", tmp_path) as place:

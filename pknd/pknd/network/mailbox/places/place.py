@@ -32,7 +32,7 @@ _HINTS = {
     Failure.FULL: "make room there",
     Failure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
     Failure.DENIED: "check that you may read, write and delete files there",
-    Failure.LOGIN: "name it again with the right password; after two refusals pkn waits six hours",
+    Failure.LOGIN: "check your access, or name it again with the right password; else pkn waits six hours",
     Failure.UNREACHABLE: "",
 }
 
