@@ -9,6 +9,7 @@ import {
   setBlockType,
   toggleMark,
 } from "prosemirror-commands";
+import { GapCursor } from "prosemirror-gapcursor";
 import { redo } from "prosemirror-history";
 import { undoInputRule } from "prosemirror-inputrules";
 import { keymap } from "prosemirror-keymap";
@@ -64,6 +65,19 @@ const belowCode: Command = (state, dispatch, view) => {
   const { $from } = state.selection;
   const isLast = $from.parent.type.spec.code && !Selection.findFrom(state.doc.resolve($from.after()), 1);
   return Boolean(isLast && view?.endOfTextblock("down")) && exitCode(state, dispatch);
+};
+
+/** Firefox finds no way out of a table that ends the page. */
+const belowTable: Command = (state, dispatch, view) => {
+  const { $head, empty } = state.selection;
+  const row = around($head, nodes.table_row);
+  const isLast = row && row.pos + row.node.nodeSize + 1 === state.doc.content.size;
+  if (!(empty && isLast && view)) return false;
+  if (view.coordsAtPos($head.end(-1) - 1).top >= view.coordsAtPos($head.pos).bottom) return false;
+  dispatch?.(
+    state.tr.setSelection(new GapCursor(state.doc.resolve(state.doc.content.size))).scrollIntoView(),
+  );
+  return true;
 };
 
 const openFence: Command = (state, dispatch) => {
@@ -191,7 +205,7 @@ export function keys(host: Host): Plugin[] {
     "Shift-Enter": lineBreak,
     Backspace: chainCommands(undoInputRule, deleteSelectedTable, unformat, besideSource(-1)),
     Delete: chainCommands(deleteSelectedTable, besideSource(1)),
-    ArrowDown: belowCode,
+    ArrowDown: chainCommands(belowCode, belowTable),
     Tab: unlessEscaped(nextCell, indentCode, sinkListItem(nodes.list_item), inList),
     "Shift-Tab": unlessEscaped(goToNextCell(-1), liftListItem(nodes.list_item)),
   });

@@ -60,7 +60,7 @@ export function drawn(
     return [
       ...(anchor === head ? [] : [range]),
       ...(doc.resolve(head).parent.inlineContent
-        ? [Decoration.widget(head, caret, { key: tab + name, side: 1, ignoreSelection: true })]
+        ? [Decoration.widget(head, caret, { key: tab + name, side: 1 })]
         : []),
     ];
   });
