@@ -27,6 +27,10 @@ _IDLE_SECONDS = 60.0
 """Idle time before the renderer process stops. It renders each version once, and the browser has its own."""
 
 
+class QuoteMissingError(DomainError):
+    """The text lacks the quoted words, which the message repeats."""
+
+
 class Quotes:
     """Service that finds the passages quoted by comments in an item's rendered text.
 
@@ -55,7 +59,9 @@ class Quotes:
             found = text.occurrences(typed, before, after) or text.occurrences(plain_prose(typed))
             called, number = repr(_shortened(typed)), request.occurrence
             if not found:
-                raise DomainError(ErrorCode.CONFLICT, f"the text does not have {called}", "quote its words")
+                raise QuoteMissingError(
+                    ErrorCode.CONFLICT, f"the text does not have {called}", "quote its words"
+                )
             if not (1 <= number <= len(found) if number is not None else len(found) == 1):
                 times = "once" if len(found) == 1 else f"{len(found)} times"
                 raise DomainError(

@@ -19,6 +19,7 @@ from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.publishing.premises import Overtaken
+from pknd.library.remarks.quotes import QuoteMissingError
 from pknd.library.remarks.seen_readers import ReadersChangedError
 
 
@@ -62,11 +63,12 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
             raise
         # A section may wait for a removal. The text must outlast that.
         kept = {name: field(fields, name) for name in ("edit", "reply_to", "onward")}
-        # An erasure may have overtaken the quote.
-        if (quote := field(fields, "quote")) and not isinstance(error, Overtaken):
-            # The words may be the reason. Without their place they are an ordinary part of the comment.
-            fields = {"text": f"“{' '.join(quote.split())}”\n\n{field(fields, 'text')}"}
         reason, text = error.line(), field(fields, "text")
+        # The quote may have been erased, so neither the form nor the reason repeats it.
+        if isinstance(error, QuoteMissingError):
+            reason = "the passage has changed since you selected it"
+        if field(fields, "quote"):
+            reason += ". Another try puts your comment on the whole page"
         return face.render(
             sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
         )
