@@ -5,7 +5,7 @@ import { gapCursor } from "prosemirror-gapcursor";
 import { closeHistory, history } from "prosemirror-history";
 import { keymap } from "prosemirror-keymap";
 import type { Node } from "prosemirror-model";
-import { EditorState, Selection } from "prosemirror-state";
+import { EditorState, Selection, TextSelection } from "prosemirror-state";
 import { isInTable, tableEditing } from "prosemirror-tables";
 import { EditorView } from "prosemirror-view";
 import { Anchors } from "./anchors.ts";
@@ -163,6 +163,22 @@ export class Editor {
 
   focus(): void {
     this.view.focus();
+  }
+
+  /** Return the ends of the selection in the DOM, if the text has had the caret. */
+  selectedPoints(): [globalThis.Node, number][] {
+    const { from, to } = this.view.state.selection;
+    const points = this.hasCaret ? [from, to].map((pos) => this.view.domAtPos(pos, -1)) : [];
+    return points.map(({ node, offset }) => [node, offset]);
+  }
+
+  selectPoints(points: [globalThis.Node, number][]): void {
+    const { doc, tr, selection } = this.view.state;
+    // A new editor's caret stands behind the front matter.
+    const [$from, $to = $from] = points.map((point) =>
+      doc.resolve(Math.max(selection.from, this.view.posAtDOM(...point))),
+    );
+    if ($from) this.view.dispatch(tr.setSelection(TextSelection.between($from, $to)));
   }
 
   /** Put an attachment on a line of its own at the caret, or at the end if the text never had the caret. */

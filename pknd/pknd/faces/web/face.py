@@ -63,6 +63,7 @@ STAMP = web.RequestKey("stamp", int)
 """The state of the trees before the view was read. Scripts ask whether it has changed."""
 REVISION = web.RequestKey("revision", str)
 """`Face.revision` before the view was read."""
+WARNINGS = web.RequestKey("warnings", Sequence[str])
 SHOWN_TOPICS = (Topic.COMMITS, Topic.WRITING)
 ON_PHONE = web.AppKey("on_phone", bool)
 IN_PLACE = "Pkn-View"
@@ -318,6 +319,9 @@ class Face:
         """Render a template as the answer."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
             context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
+        if "Sec-Fetch-Mode" in request.headers:
+            # The ending tells this view's forms from all others (sent_forms.py).
+            context["token"] = f"{self.gate.form_token(request.get(COOKIE, ''))}.{self.random_bytes(6).hex()}"
         request[SHOWN] = template, context
         text = self.text(request, template, **context)
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
@@ -331,13 +335,14 @@ class Face:
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
             unread=request.get(UNREAD, 0),
-            token=self.gate.form_token(request.get(COOKIE, "")),
+            token=context.pop("token", None) or self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )
 
     def saved(self, request: web.Request, address: str, warnings: Sequence[str]) -> web.Response:
         """Go to an address. Its view shows the warnings once."""
         self._saved[request[COOKIE]] = {"warnings": warnings}
+        request[WARNINGS] = warnings
         return go_to(address)
 
     def stranger(self, request: web.Request) -> web.Response:
@@ -372,7 +377,8 @@ class Face:
     def check_token(self, request: web.Request, given: object) -> None:
         """Refuse a form or a socket that does not bring this browser's token."""
         expected = self.gate.form_token(request[COOKIE])
-        if not (isinstance(given, str) and given.isascii() and hmac.compare_digest(given, expected)):
+        signed = given.partition(".")[0] if isinstance(given, str) else ""
+        if not (signed.isascii() and hmac.compare_digest(signed, expected)):
             raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
 
 

@@ -32,10 +32,12 @@ from pknd.faces.web.pages import (
     sign_offs,
     signature_check,
     trash,
+    unsent_comments,
     versions,
 )
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
+from pknd.faces.web.sent_forms import SentForms
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
@@ -98,6 +100,7 @@ def all_routes() -> list[web.RouteDef]:
         suggestions,
         preview,
         remarks,
+        unsent_comments,
         margin,
         sign_offs,
         copies,
@@ -134,6 +137,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
         sidebar.with_sidebar,
         _errors_as_views,
         inbox.counted,
+        SentForms(face, acts).once,
         opening_results(face.library.copies),
     ]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)

@@ -64,7 +64,7 @@ class TreeView:
         return self.root.address(path)
 
     def write_address(self, title: str = "") -> str:
-        values = {"to": self.circle, "folder": self.folder.path[1:], "title": title}
+        values = {"to": self.circle, "folder": self.folder.path[1:], "title": title, "draft": "new"}
         return "/write?" + urlencode({name: value for name, value in values.items() if value})
 
     def is_front(self, item: str) -> bool:

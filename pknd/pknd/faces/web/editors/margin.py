@@ -45,7 +45,8 @@ async def _threads(request: web.Request) -> web.StreamResponse:
     for said in shown:
         if not said.comment.suggestion and (said.first == said.comment.id or said.first in beside):
             beside.setdefault(said.first, []).append(said)
-    return face.render(
+    # The script compares the cards, so their token must stay the same.
+    cards = face.text(
         request,
         "editor/threads.html",
         here=f"/items/{item.item}",
@@ -56,6 +57,7 @@ async def _threads(request: web.Request) -> web.StreamResponse:
         with_links=await CommentLinks.of(face, item),
         stages=await face.network.deliveries.of_page(item),
     )
+    return web.Response(text=cards, content_type="text/html")
 
 
 async def _passages(request: web.Request) -> web.StreamResponse:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import hmac
 import re
 import warnings
 from collections.abc import AsyncIterator, Coroutine
@@ -23,7 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.base.threads import over
 from pknd.faces.control.replies import CLOSE_SECONDS, explained
-from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, Face
+from pknd.faces.web.face import FACE, TOKEN_FIELD, Face
 from pknd.library.publishing.uploads import name_on_disk
 from pknd.storage.store.records.folder_names import readable_name
 
@@ -191,8 +190,7 @@ async def _receive(request: web.Request, folder: Path) -> None:
     if isinstance(first, BodyPartReader) and first.name == TOKEN_FIELD:
         while len(given) < _TOKEN_BYTES and not first.at_eof():
             given += await first.read_chunk()
-    if not hmac.compare_digest(given, face.gate.form_token(request[COOKIE]).encode()):
-        raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
+    face.check_token(request, given.decode(errors="replace"))
     count = size = checked = 0
     while (part := await parts.next()) is not None:
         if (count := count + 1) > MOST_FILES:

@@ -28,7 +28,7 @@ _FORMS = (
     *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask")),
 )
 _ACTS = (
-    *("/complete/mentions", "/items/{item}/passages", "/items/{item}/quotable"),
+    *("/complete/mentions", "/items/{item}/passages", "/items/{item}/quotable", "/items/{item}/unsent"),
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),

@@ -1,6 +1,7 @@
 // The switch between the visual editor and Markdown.
 // The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
 import { hasStopped } from "../workplace/pulse.js";
+import { keepCaret } from "./caret.js";
 import { rendered } from "./preview.js";
 import { action, ask, element, inCodeBlock, part, replace, showState } from "./tools.js";
 
@@ -290,7 +291,5 @@ export async function switching(form, attachments, together) {
     if (together.hasMoved()) first = "visual";
   }
   await choose(first);
-  // Only a new text takes the caret. A phone's keyboard would cover an old one.
-  if (document.activeElement === document.body && !text.value)
-    (title?.value === "" ? title : (attachments.visual ?? text)).focus();
+  keepCaret(form, attachments);
 }

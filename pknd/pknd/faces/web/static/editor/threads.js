@@ -1,5 +1,6 @@
 // A page's threads while it is edited. Their forms are sent from here, so the editor stays as it is.
 import { pulse } from "../workplace/pulse.js";
+import { restoreWords } from "../workplace/typed.js";
 import { typedIn } from "../workplace/view.js";
 import { ask, element, part } from "./tools.js";
 
@@ -103,6 +104,7 @@ export class Threads {
       else this.margin.add(card);
       this.sent.set(old ?? card, html);
     }
+    restoreWords();
     this.margin.update();
     this.highlight();
   }

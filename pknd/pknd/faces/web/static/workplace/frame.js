@@ -2,7 +2,9 @@
 import "./moving.js";
 import "./naming.js";
 import "./navigation.js";
+import "./place.js";
 import "./tree.js";
+import "./typed.js";
 import { onView } from "./view.js";
 
 /** @returns {NodeListOf<HTMLDetailsElement>} */

@@ -9,9 +9,6 @@ import { changeView, typedIn } from "./view.js";
 const FOR_READING =
   /^\/(|circle|folder|mine|inbox|viewed|recent|search|people\/[^/]+|items\/\w+(\/history|\/changes)?)$/;
 const PICTURES_MS = 500;
-/** @type {Map<string, string>} Unsent words in views that were left by Back or Forward. */
-const unsent = new Map(JSON.parse(sessionStorage.getItem("unsent") ?? "[]"));
-sessionStorage.removeItem("unsent");
 const loadedPictures = new Set();
 let shown = location.pathname + location.search;
 
@@ -19,29 +16,6 @@ let shown = location.pathname + location.search;
 const partOf = (view, selector) => /** @type {HTMLElement} */ (view.querySelector(selector));
 /** @param {Document} view */
 const versionOf = (view) => view.querySelector("link[rel=stylesheet]")?.getAttribute("href");
-/** @param {HTMLInputElement | HTMLTextAreaElement} field */
-const keyOf = (field) => `${shown} ${field.closest("[id]")?.id} ${field.name}`;
-
-function keepWords() {
-  for (const field of typedIn(document)) unsent.set(keyOf(field), field.value);
-}
-
-function restoreWords() {
-  for (const field of unsent.size ? document.querySelectorAll("textarea") : []) {
-    field.value = unsent.get(keyOf(field)) ?? field.value;
-    if (unsent.delete(keyOf(field))) field.closest("details")?.setAttribute("open", "");
-  }
-}
-
-/** A reload empties all fields, so their words pass through the tab's storage. Editors keep their own. */
-function reload() {
-  try {
-    if (!document.querySelector("[data-editor]")) keepWords();
-    sessionStorage.setItem("unsent", JSON.stringify([...unsent].filter(([key]) => key.endsWith(" text"))));
-  } finally {
-    location.reload();
-  }
-}
 
 /**
  * Fetch a view. Null: it does not fit this document, as after an upgrade.
@@ -80,7 +54,6 @@ export function patch(old, fresh) {
 
 /** @param {Document} view */
 function replaceParts(view) {
-  keepWords();
   shown = location.pathname + location.search;
   // A document reuses the pictures that it has shown, whatever their headers say.
   for (const picture of document.images) loadedPictures.add(picture.getAttribute("src"));
@@ -95,13 +68,12 @@ function replaceParts(view) {
   partOf(document, "#sidebar").togglePopover(false);
   patch(partOf(document, "#sidebar"), partOf(view, "#sidebar"));
   for (const part of [".bar", "#main"]) partOf(document, part).replaceWith(partOf(view, part));
-  restoreWords();
 }
 
 /** @param {Document | null} view @param {NavigateEvent} event */
 async function show(view, event) {
   if (event.signal.aborted) return;
-  if (!view) return reload();
+  if (!view) return location.reload();
   const scripts = [...view.scripts].map((script) => script.src);
   const isReturn = event.navigationType === "traverse";
   const isAtTop = !(isReturn || event.destination.url.includes("#"));
@@ -150,7 +122,7 @@ if ("NavigationPrecommitController" in window && FOR_READING.test(location.pathn
 
 // Some browsers keep a whole document for Back, in spite of `no-store`.
 addEventListener("pagehide", ({ persisted }) => {
-  if (persisted) document.body.hidden = true;
+  // The body keeps its height, or WebKit would forget the place.
+  if (persisted) document.body.style.visibility = "hidden";
 });
-addEventListener("pageshow", ({ persisted }) => persisted && reload());
-restoreWords();
+addEventListener("pageshow", ({ persisted }) => persisted && location.reload());

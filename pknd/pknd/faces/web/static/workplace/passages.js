@@ -9,16 +9,16 @@ const FACTOR = 0x01000193;
 /** @typedef {{ node: Text, start: number }} Piece */
 
 /** @param {string} text */
-const squeezed = (text) => text.replace(/\s+/g, "");
+export const squeezed = (text) => text.replace(/\s+/g, "");
 
-function read() {
-  const prose = document.querySelector("article div.prose");
+export function read(prose = document.querySelector("article div.prose")) {
   /** @type {Piece[]} */
   const pieces = [];
   let words = "";
   const walker = prose && document.createTreeWalker(prose, NodeFilter.SHOW_TEXT);
   for (let node = walker?.nextNode(); node instanceof Text; node = walker?.nextNode()) {
-    if (node.parentElement?.closest(FOREIGN)) continue;
+    // An editor's text lies within its form.
+    if (prose?.contains(node.parentElement?.closest(FOREIGN) ?? null)) continue;
     pieces.push({ node, start: words.length });
     words += squeezed(node.data);
   }
@@ -52,7 +52,7 @@ export function split(range) {
 }
 
 /** @param {string} text */
-function hash(text) {
+export function hash(text) {
   let value = 0;
   for (let at = 0; at < text.length; at++) value = (Math.imul(value, FACTOR) + text.charCodeAt(at)) | 0;
   return value;
@@ -64,7 +64,7 @@ function hash(text) {
  * @param {number} length
  * @param {number} wanted
  */
-function places(words, length, wanted) {
+export function places(words, length, wanted) {
   const found = [];
   let [power, value] = [1, hash(words.slice(0, length))];
   for (let step = 0; step < length; step++) power = Math.imul(power, FACTOR);
@@ -142,7 +142,7 @@ export function rangeOf(fragment) {
  * @param {number} behind
  * @returns {[Node, number]}
  */
-function point(pieces, at, behind) {
+export function point(pieces, at, behind) {
   const piece = pieces.findLast((one) => one.start <= at);
   if (!piece) return [document.body, 0];
   const offsets = [...piece.node.data.matchAll(/\S/g)].map((one) => one.index);

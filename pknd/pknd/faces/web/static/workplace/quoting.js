@@ -1,5 +1,7 @@
 // Selected words of a page get a comment or a link. A highlight leads to its thread, and a link to its passage.
 import { fragmentOf, rangeOf, selectedRange, split } from "./passages.js";
+import { say } from "./toast.js";
+import { keepWords, restoreWords } from "./typed.js";
 import { onView } from "./view.js";
 
 const GAP_PX = 8;
@@ -59,9 +61,9 @@ onView((signal) => {
   for (const type of ["scroll", "resize"]) addEventListener(type, place, { passive: true, signal });
   // A press would end the selection before the click arrives.
   offer.addEventListener("mousedown", (event) => event.preventDefault());
-  offer.querySelector("[name=comment]")?.addEventListener("click", () => {
-    quoted = selectedRange()?.cloneRange() ?? null;
-    if (!quoted) return;
+  const quote = (/** @type {Range} */ range) => {
+    quoted = range;
+    form.dataset.passage = fragmentOf(range);
     const { before, after, shown } = split(quoted);
     field("quote").value = shown.slice(0, CONTEXT_CHARS);
     field("before").value = before.slice(-CONTEXT_CHARS);
@@ -71,8 +73,28 @@ onView((signal) => {
     highlight("quoted", quoted);
     getSelection()?.removeAllRanges();
     place();
+  };
+  offer.querySelector("[name=comment]")?.addEventListener("click", () => {
+    const range = selectedRange();
+    if (!range) return;
+    quote(range.cloneRange());
+    keepWords(field("text"));
     field("text").focus({ preventScroll: true });
   });
+  const reopen = () => {
+    if (!field("text").value) return;
+    const [range, below] = [rangeOf(form.dataset.passage ?? ""), document.querySelector("#comment")];
+    if (range) return quote(range);
+    if (!(below instanceof HTMLTextAreaElement)) return;
+    below.value = `${below.value}\n\n${field("text").value}`.trim();
+    keepWords(below);
+    form.reset();
+    say("The passage has changed, so your unsent comment is now below the page.");
+  };
+  // The field below the page gets its own words first.
+  const restored = () => restoreWords().then(reopen);
+  form.addEventListener("pkn:restored", restored);
+  if (field("text").value) restored();
   offer.querySelector("[name=link]")?.addEventListener("click", async () => {
     const [range, box] = [selectedRange(), document.querySelector("#link")];
     if (!range || !(box instanceof HTMLDetailsElement)) return;

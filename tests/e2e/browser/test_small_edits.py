@@ -1,0 +1,101 @@
+"""The place in a page, and unsent comments, outlast a change of the view."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode
+from tests.support.writing import caret_behind, done, markdown, tab, team_page, visual
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+
+RULES = "".join(f"Rule {number}: book the **tunnel** a week ahead.\n\n" for number in range(120))
+
+
+@pytest.fixture
+def anna(tmp_path: Path) -> Iterator[InsideNode]:
+    with running(node := InsideNode("Anna", tmp_path)):
+        yield node
+
+
+def test_edit_and_done_keep_the_place(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page(f"# Rules\n\n{RULES}", anna)
+    with tab(chromium, anna, f"items/{item}") as page:
+        rule, edit = (
+            page.locator(".prose > p:visible", has_text="Rule 70"),
+            page.get_by_role("link", name="Edit"),
+        )
+        rule.evaluate("one => scrollBy(0, one.getBoundingClientRect().top - innerHeight / 3 - 2)")
+        edit.dispatch_event("click")
+        expect(visual(page)).to_be_focused()
+        expect(rule).to_be_in_viewport()
+        page.keyboard.type("See ")
+        caret_behind(page, "Rule 70")
+        page.keyboard.type("a")
+        expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+        page.reload()
+        expect(visual(page)).to_be_focused()
+        page.keyboard.type("b")
+        done(page)
+        expect(rule).to_contain_text("See Rule 70ab:")
+        expect(rule).to_be_in_viewport()
+
+        edit.dispatch_event("click")
+        field = markdown(page)
+        page.go_back()
+        expect(rule).to_be_in_viewport()
+        rule.select_text()
+        edit.dispatch_event("click")
+        expect(field).to_be_focused()
+        assert field.evaluate("one => one.value.slice(one.selectionStart)").startswith("See Rule 70")
+
+
+def test_a_new_page_is_empty_beside_a_draft(chromium: Browser, anna: InsideNode) -> None:
+    with tab(chromium, anna, "write") as page:
+        expect(page.get_by_label("Title")).to_be_focused()
+        page.keyboard.insert_text("Plans")
+        expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+        page.get_by_role("link", name="New page").click()
+        expect(page.locator("[data-others]")).to_contain_text("Plans")
+        expect(page.get_by_label("Title")).to_be_empty()
+
+
+def comment_on(page: Page, passage: str) -> None:
+    page.locator(".prose p", has_text=passage).select_text()
+    page.get_by_role("button", name="Comment on this").click()
+
+
+def test_unsent_comments_follow_an_erasure(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nThe code is qqsesame today.\n\nKnock twice.\n", anna)
+    with tab(chromium, anna, f"items/{item}") as page:
+        below, beside = page.get_by_label("Your comment"), page.get_by_label("Your words on this passage")
+        below.fill("Is qqsesame right?")
+        comment_on(page, "Knock")
+        beside.fill("Or ring")
+        page.reload()
+        expect(below).to_have_value("Is qqsesame right?")
+        page.get_by_role("button", name="Send").click()
+        expect(page.locator("aside.thread q")).to_have_text("Knock twice.")
+        expect(below).to_have_value("Is qqsesame right?")
+        comment_on(page, "The code")
+        expect(beside).to_be_empty()
+        beside.fill("Too short")
+        page.reload()
+        expect(beside).to_be_visible()
+
+        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        expect(below).to_have_value("Is [erased] right?\n\nToo short")
+        assert "qqsesame" not in page.content() + page.evaluate("() => JSON.stringify(sessionStorage)")
+
+        page.get_by_role("link", name="Settings").click()
+        expect(page.locator("h1")).to_have_text("Settings")
+        anna.pkn("retract", item, "--erase", "--yes")
+        page.wait_for_function("() => !JSON.stringify(sessionStorage).includes('Too short')")
+        page.goto(page.url.replace("machine", "drafts"))
+        expect(page.locator("main")).to_contain_text("Too short")
