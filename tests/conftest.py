@@ -27,6 +27,11 @@ from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 _DEFERRED_FILE = re.compile(rb"^pytestmark = (?:.*|\[\s+pytest\.)mark\.(?:slow|long)\b", re.MULTILINE)
+_PROGRAMS = {
+    "dunst": ("dunst", "dbus-daemon", "Xvfb", "xdotool"),
+    "avahi": ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare"),
+    "engines": ("firefox-esr", "WebKitWebDriver", "Xvfb"),
+}
 
 # Let failed asserts in the shared helpers show their values.
 _HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}
@@ -106,12 +111,8 @@ def _lacks(what: str) -> str | None:
         return None if found else "a delay needs vde-switch, vde-wirefilter and tap devices"
     if what == "no desktop":
         return None if sys.platform == "linux" else "it would notify on the real desktop"
-    if what == "dunst":
-        missing = [name for name in ("dunst", "dbus-daemon", "Xvfb", "xdotool") if shutil.which(name) is None]
-        return f"{', '.join(missing)}: not installed" if missing else None
-    if what == "avahi":
-        programs = ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare")
-        missing = [name for name in programs if shutil.which(name) is None]
+    if what in _PROGRAMS:
+        missing = [name for name in _PROGRAMS[what] if shutil.which(name) is None]
         return f"{', '.join(missing)}: not installed" if missing else None
     if what.startswith("collection:"):
         # Here, since a source distribution has tests and no benchmarks.
