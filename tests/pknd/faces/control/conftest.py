@@ -176,7 +176,7 @@ class ScriptedServices:
         finally:
             self._script.ended.set()
 
-    async def seen(self, upto: int, circle: str | None = None) -> Seen:
+    async def seen(self, upto: int, circle: str | None = None, entries: object = None) -> Seen:
         self._script.asked.append(upto)
         return Seen(0, 1)
 
