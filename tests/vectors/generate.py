@@ -23,6 +23,7 @@ from pkn_protocol.records.circles import (
     seal_record,
 )
 from pkn_protocol.records.codec import SIGNATURE_DOMAIN, countersign_device, sign_record
+from pkn_protocol.records.feed_entries import EntryMark
 from pkn_protocol.records.hidden import hidden_fields
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, dag_cbor_cid, did_key, raw_cid, short_id
 from pkn_protocol.records.model import (
@@ -48,6 +49,7 @@ from pkn_protocol.records.model import (
 from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree, seal_chunk
 from pkn_protocol.records.rosters import named_circle, seal_roster
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.records.sources import copy_hash
 from pkn_protocol.records.targets import ITSELF, NOWHERE, link_key, pack_targets
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
@@ -170,6 +172,24 @@ def valid_records() -> list[tuple[str, Record]]:
         (
             "the mark that resolves a thread",
             signed("comment", Comment(first.id, "Resolved.", mark="resolved"), item=first.id),
+        ),
+        ("a folder's copy", signed("page", Item(title="Form", source=copy_hash(first.id), copied=True))),
+        (
+            "a feed's entry with an enclosure",
+            signed(
+                "bookmark",
+                Item(title="Tides", url="https://example.org/1", feed="The Sea"),
+                audience="private",
+                extra={
+                    "entry": EntryMark(
+                        "https://example.org/feed",
+                        bytes(16),
+                        None,
+                        bytes(16),
+                        (("https://example.org/1.mp3", "audio/mpeg", 9),),
+                    ).packed()
+                },
+            ),
         ),
         ("a question that may be passed on", signed("question", Item(title="Why?", onward=True))),
         (
