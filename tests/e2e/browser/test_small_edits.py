@@ -11,7 +11,7 @@ from playwright.sync_api import Browser, Page, expect
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
-from tests.support.writing import caret_behind, done, markdown, tab, team_page, visual
+from tests.support.writing import caret_behind, markdown, tab, team_page, visual
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
 
@@ -42,7 +42,8 @@ def test_edit_and_done_keep_the_place(chromium: Browser, anna: InsideNode) -> No
         page.reload()
         expect(visual(page)).to_be_focused()
         page.keyboard.type("b")
-        done(page)
+        page.keyboard.press("Control+Enter")
+        page.wait_for_url(f"**/{item}")
         expect(rule).to_contain_text("See Rule 70ab:")
         expect(rule).to_be_in_viewport()
 

@@ -18,7 +18,7 @@ const FOREIGN = [
 
 const placesOf = (text: string, signs: RegExp) => Array.from(text.matchAll(signs), ({ index }) => index);
 
-function* codeOf(text: string): Generator<[begin: number, end: number]> {
+function* codeOf(text: string, matters = (_block: string) => true): Generator<[begin: number, end: number]> {
   const starts = [0, ...placesOf(`${text}\n`, /\n/g).map((at) => at + 1)];
   const env = { closed: closedElements(text) };
   const blocks: Token[] = [];
@@ -41,12 +41,24 @@ function* codeOf(text: string): Generator<[begin: number, end: number]> {
       }
       const parts: Token[] = [];
       // For the daemon, backticks count within a comment too.
-      if (behind.size) markdown.inline.parse(source.replaceAll("<!--", "!!--"), markdown, env, parts);
+      if (behind.size && matters(source))
+        markdown.inline.parse(source.replaceAll("<!--", "!!--"), markdown, env, parts);
       for (const { type, map } of parts)
         if (map && (type === "code_inline" || type === "math"))
           yield [Number(behind.get(map[0])) - 1, Number(behind.get(map[1] - 1))];
     }
   }
+}
+
+/** Tell whether all matches of `signs` lie in code. That takes only their blocks' inline reading. */
+export function areInCode(text: string, signs: RegExp): boolean {
+  if (text.includes("\r")) return false;
+  let at = 0;
+  for (const [begin, end] of codeOf(text, (block) => signs.test(block))) {
+    if (signs.test(text.slice(at, begin))) return false;
+    at = Math.max(at, end);
+  }
+  return !signs.test(text.slice(at));
 }
 
 /** Overwrite all code with backticks. Offsets stay the same. */

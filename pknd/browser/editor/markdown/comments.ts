@@ -1,7 +1,7 @@
 // Hidden comments, found by the daemon's rules (SPEC, Records, Hidden comments). The daemon removes them before it
 // reads Markdown. Here each becomes a short stand-in, so that no rule of Markdown can cut one apart.
 
-import { withoutCode } from "./code.ts";
+import { areInCode, withoutCode } from "./code.ts";
 
 type Span = [begin: number, end: number];
 
@@ -235,7 +235,7 @@ function inDoubtfulCode(text: string, known: Span[]): Span[] {
     removed.push(end - rest.length);
   }
   rest += text.slice(at);
-  if (!isMarked(rest)) return [];
+  if (!isMarked(rest) || areInCode(rest, /%%|<!--/)) return [];
   return filled(rest, new Scanner(withoutCode(rest), false).comments())
     .filter(([begin, end]) => /(?:%%|-->)$/.test(rest.slice(begin + 2, end)))
     .map(([begin, end]) => [begin + removed[below(cuts, begin + 1)], end + removed[below(cuts, end)]]);

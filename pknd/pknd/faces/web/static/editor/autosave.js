@@ -40,9 +40,10 @@ export class Autosave {
     const start = this.inputs.start.value ? JSON.parse(this.inputs.start.value).content : null;
     for (const name of this.isDraft && !form.elements.merged ? WORDS : []) {
       const { value } = this.inputs[name] ?? {};
+      // A field whose value was set ignores its default, and so is not built twice more.
       Object.assign(this.inputs[name] ?? {}, {
-        defaultValue: [start?.[name] ?? ""].flat().join(", "),
         value,
+        defaultValue: [start?.[name] ?? ""].flat().join(", "),
       });
     }
     this.ready = this.open();

@@ -29,6 +29,8 @@ export class Margin {
     form.addEventListener("switched", () => {
       const editor = this.editor();
       if (editor) editor.anchors.onChanged = () => this.later();
+      // The text and its contents then share one layout.
+      this.listHeadings();
       this.later();
     });
     WIDE.addEventListener("change", () => this.showList(WIDE.matches));
@@ -154,7 +156,7 @@ export class Margin {
       return row;
     });
     part(this.contents, "ol").replaceChildren(...rows);
-    this.markHeading();
+    requestAnimationFrame(() => this.markHeading());
   }
 
   markHeading() {

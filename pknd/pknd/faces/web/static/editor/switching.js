@@ -212,6 +212,8 @@ export async function switching(form, attachments, together) {
 
   function show(/** @type {string} */ mode) {
     attachments.visual = mode === "visual" ? visual : null;
+    // WebKit would play the animation that hides an unready form to its end.
+    for (const hiding of form.dataset.mode ? [] : form.getAnimations({ subtree: true })) hiding.cancel();
     form.dataset.mode = mode;
     for (const radio of radios) radio.checked = radio.value === mode;
     form.dispatchEvent(new Event("switched"));
