@@ -28,3 +28,8 @@ def count(number: int, one: str, many: str | None = None) -> str:
 def short_list(names: Sequence[str], most: int) -> str:
     """Write `Anna, Bruno and 3 more`."""
     return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
+
+
+def pages_and_files(pages: int, files: int, page: str = "page") -> str:
+    """Say "2 pages and 1 file", without a part that is zero."""
+    return " and ".join(count(number, word) for number, word in ((pages, page), (files, "file")) if number)

@@ -26,7 +26,7 @@ _QUIET = ("--disable-background-networking", "--disable-component-update", "--di
 
 def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="pkn-screenshots-"))
-    people = [Person(name, folder) for name in PEOPLE]
+    people = [Person(name, folder) for name in PEOPLE[:3]]
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             prepare(*people)

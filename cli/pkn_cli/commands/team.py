@@ -20,6 +20,7 @@ from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.sections import listed_name, section_lines
 from pkn_cli.output.tables import print_table, team_word
 from pkn_cli.output.terminal import can_ask
+from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.circles import (
     ACCEPT_IN_CIRCLE,
     ADD_TO_CIRCLE,
@@ -457,7 +458,8 @@ def _changed(app: App, changed: Circle, ended: str = "") -> None:
 
 def _print(app: App, shown: Circle) -> None:
     people = count(len(shown.members) + (not shown.owner_left), "person", "people")
-    app.say(f"{harmless(shown.name)}: {people}, {count(shown.items, 'item')} here")
+    held = pages_and_files(shown.pages, shown.files) or count(shown.items, "item")
+    app.say(f"{harmless(shown.name)}: {people}, {held} here")
     rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
+from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.work import ImportAccount, Omission
 
 _MOST_NAMES = 5
@@ -24,7 +25,7 @@ def account_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str
         if alive or dead
     ]
     if parts or (pages and account.pages):
-        yield "; ".join((count(account.pages, "page" if pages else "text"), *parts))
+        yield "; ".join((pages_and_files(account.pages, account.files, "page" if pages else "text"), *parts))
     yield from map(_omitted, account.omissions)
 
 

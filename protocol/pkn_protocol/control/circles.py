@@ -78,6 +78,9 @@ class Circle:
     """With `due`: a sentence on whom writing waits for."""
     mailbox: str | None = None
     """The hint of its mailbox, if it has one. Null for a section."""
+    pages: int = 0
+    files: int = 0
+    """With those that are attached to pages."""
 
 
 @dataclass(frozen=True, slots=True)

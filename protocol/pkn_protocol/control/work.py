@@ -171,6 +171,8 @@ class ImportAccount:
     pictures: int = 0
     dead_pictures: int = 0
     omissions: tuple[Omission, ...] = ()
+    files: int = 0
+    """Pictures and all else that stays a file."""
 
 
 @dataclass(frozen=True, slots=True)

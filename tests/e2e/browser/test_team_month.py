@@ -153,7 +153,8 @@ def erase_a_password(anna: Page, bruno: Page, chiara: Page, repair: str) -> None
 
 def ask_and_answer(bruno: Page, chiara: Page) -> None:
     visit(chiara, AERO)
-    follow(chiara, "Ask")
+    chiara.get_by_label("More", exact=True).click()
+    follow(chiara, "Ask a question")
     chiara.fill("#title", "Who takes receipts?")
     read(chiara, "Submit your receipts")
     press(chiara, "Publish for aero")

@@ -250,6 +250,7 @@ class Face:
             "notifications": services.notifications,
             "left_teams": self.left_teams,
             "may_remark": lambda item: not item.moved_to and item.audience not in self.left_teams(),
+            "team_names": self.team_names,
             "only_in_teams": self.only_in_teams,
             "old_trust": services.status.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -276,6 +277,15 @@ class Face:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
         view = self.social.people.view
         return bool(view.circles) and not view.trusted
+
+    def only_team(self) -> str | None:
+        """Name the team of a user with one team and no friends. Its home is the user's home too."""
+        teams = self.team_names()
+        return teams[0] if len(teams) == 1 and self.only_in_teams() else None
+
+    def team_names(self) -> list[str]:
+        """List the user's teams, without their restricted sections."""
+        return [one.name for one in self.library.collections.teams()]
 
     async def near(self) -> Near:
         """The people known here, with the number of their items."""

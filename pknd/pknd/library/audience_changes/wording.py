@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
-from pkn_protocol.amounts import count, short_list
+from pkn_protocol.amounts import count, pages_and_files, short_list
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readers import ReadersChanged
 from pkn_protocol.pages.erasures import PLACEHOLDER_TITLE
@@ -34,6 +34,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.lookup import Held, notices_before, versions
+from pknd.storage.store.records.places import is_blank_front
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.social.people import devices_of
@@ -97,7 +98,9 @@ def folder_sentences(
 ) -> Iterator[str]:
     had, whom = readers_in_words(people, folder.source), _with_members(people, folder.target)
     new = [plan.item for plan in plans if plan.base is None]
-    items = f'{count(len(new), "page")} of the folder "{folder.path}"'
+    kinds = [one.held.record.kind for one in new if not is_blank_front(db, one.id)]
+    amount = pages_and_files(len(kinds) - kinds.count("file"), kinds.count("file"))
+    items = f'{amount or "the front page"} of the folder "{folder.path}"'
     yield from _updates(folder, plans, current, people)
     if not plans:
         yield f"nothing is left to {'copy' if folder.copies else 'move'}"
@@ -115,9 +118,11 @@ def folder_sentences(
     if trashed := trashed_below(db, folder):
         yield f"the trash of {had} keeps {count(trashed, 'page')} of this folder"
     if retracted := [plan.item.held for plan in plans if plan.item.ending is Ending.RETRACTED]:
-        yield f"these pages, which you wrote alone, are deleted for {had}: {_titles(retracted)}"
-    if past := past_in_words(db, [cid for plan in plans for cid in plan.retracted], now):
-        yield f"{past} of your pages will be deleted for all readers; you keep the wording privately"
+        yield f"pages that you wrote alone are deleted for {had}, history too: {_titles(retracted)}"
+    if past := past_in_words(
+        db, [cid for plan in plans for cid in plan.retracted], now, _annexed(db, plans, now)
+    ):
+        yield f"{past} of your pages will not go along; you keep the wording privately"
     if noticed := [plan.item.held for plan in plans if plan.item.ending is Ending.NOTICE]:
         yield f"old versions and comments of these pages of yours stay behind, for {had}: {_titles(noticed)}"
     yield from _suggestions(db, plans, people, now)
@@ -281,28 +286,37 @@ def _names(people: PeopleView, keys: Iterable[AuthorId]) -> str:
     return _few(sorted(people.name(one)[0] for one in keys))
 
 
-def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str:
+def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int, but: Iterable[Record] = ()) -> str:
     """Describe the old versions, comments and sign-offs of some items. Return "" if there are none."""
     records = list[Record]()
     for item in items:
         records += (one.record for part in past_of(db, item, now) for one in part)
         records += (one.record for one in sign_offs_on(db, item))
-    return losses_of(db, records).words("old version")
+    named = {one.id for one in but}
+    return losses_of(db, [one for one in records if one.id not in named]).words("old version")
+
+
+def _annexed(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan], now: int) -> Iterator[Record]:
+    """Yield the remarks that a section gets a copy of. They are no loss, so only `_annexes` names them."""
+    for plan in plans:
+        if plan.annexes and plan.annexes.audience != PRIVATE:
+            yield from shared_remarks(db, state_of(db, plan.item.id), now)
 
 
 def _past(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int) -> Iterator[str]:
     item = plan.item
     if item.ending is Ending.RETRACTED:
         had = readers_in_words(people, item.audience)
-        yield f"it is deleted for {had}, with its ratings; copies that people saved elsewhere stay"
+        yield f"it is deleted for {had}, with its history and ratings; copies saved elsewhere stay"
     lines = []
-    if past := past_in_words(db, plan.retracted, now):
-        lines.append(f"{past} will be deleted for all readers; you keep the wording in a private note")
+    if past := past_in_words(db, plan.retracted, now, _annexed(db, [plan], now)):
+        fate = "not go along" if item.ending is Ending.RETRACTED else "be deleted for all readers"
+        lines.append(f"{past} will {fate}; you keep the wording in a private note")
     for held in (item.held, *notices_before(db, item.id)):
         cid, audience = held.record.item_id, held.record.audience or PUBLIC
         if cid not in plan.retracted and (past := past_in_words(db, [cid], now)):
             lines.append(f"{past} will stay behind, for {readers_in_words(people, audience)} as before")
-    yield from lines or ["it has no old versions and no comments"]
+    yield from lines if lines or plan.annexes else ["it has no old versions and no comments"]
 
 
 def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView) -> Iterator[str]:

@@ -44,7 +44,7 @@ from pknd.storage.store.records.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of
-from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order
+from pknd.storage.store.records.trees import Child, Entry, TreeReader, Used, in_order, used_by
 
 _TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _KNOWN_MS = 60_000
@@ -96,6 +96,7 @@ class Collections:
         self._publisher = publisher
         self.folders = Folders(env, publisher)
         self._known: tuple[object, _Levels] = None, {}
+        self._used: tuple[object, Used] = None, Used()
 
     def stamp(self) -> int:
         """Return a counter that grows whenever a folder tree may have changed, to invalidate caches."""
@@ -121,6 +122,13 @@ class Collections:
             if followed_team(view.circles[one]) not in names
         ]
         return sorted(found, key=lambda one: name_order(one.name))
+
+    async def used(self) -> Used:
+        """Tell which lists the sidebar needs. The answer lasts as long as the cached folders."""
+        known, me = self._known_levels(), self._publisher.people.me
+        if self._used[0] is not known:
+            self._used = known, await self._env.store.read(lambda db: used_by(db, me))
+        return self._used[1]
 
     async def levels(self, requests: Sequence[TreeRequest]) -> list[Level | None]:
         """List each requested folder, one level deep. An entry is None if its collection is gone."""

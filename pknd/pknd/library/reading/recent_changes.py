@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -22,7 +23,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get, get_row
-from pknd.storage.store.records.places import BLANK_FRONT_NAME, IS_IMPORTED, is_blank_front
+from pknd.storage.store.records.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import outside_of
 
@@ -47,6 +48,8 @@ class Change(NamedTuple):
     excerpt: str
     batched: int = 0
     """The number of items, if it stands for a batch. `title` is then that of a trashed folder."""
+    amount: str = ""
+    """The pages and files of a batch, in words."""
     blank_fronts: int = 0
     """So many of its items stand for folders, and are no pages."""
 
@@ -122,11 +125,13 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
         return None
     record, state = held.record, state_of(db, held.record.item_id)
     act = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
-    fronts = db.execute(
-        "SELECT one.item FROM item_state AS last JOIN item_state AS one"
-        " ON one.circle IS last.circle AND one.batch = last.batch WHERE last.item = ? AND one.name = ?",
-        (state.item, BLANK_FRONT_NAME),
-    ).fetchall()
+    fronts, files, listed = db.execute(
+        f"SELECT count(*) FILTER (WHERE {IS_BLANK_FRONT}), sum(kind = 'file'),"
+        " sum(kind = 'file' AND NOT attached)"
+        " FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
+        " WHERE circle IS ? AND batch = (SELECT batch FROM item_state WHERE item = ?)",
+        (state.circle, state.item),
+    ).fetchone()
     return Change(
         cid_text(state.item),
         batch_folder(db, state).label if state.is_trashed else "",
@@ -138,7 +143,8 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
         is_moved=False,
         excerpt="",
         batched=count,
-        blank_fronts=sum(is_blank_front(db, item) for (item,) in fronts),
+        blank_fronts=fronts,
+        amount=pages_and_files(count - fronts - listed, files),
     )
 
 

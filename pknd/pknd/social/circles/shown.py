@@ -16,7 +16,7 @@ from pknd.social.circles.returns import returning
 from pknd.social.circles.section_checks import waiting_words
 from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.places import notes_in_circle
+from pknd.storage.store.records.places import count_in_circle
 from pknd.storage.store.social.peers import last_heard
 
 
@@ -37,6 +37,7 @@ def shown_circle(
 
     team = view.teams.get(circle.id)
     outer, due = followed_team(circle), view.due.get(circle.id, frozenset())
+    items, pages, files = count_in_circle(db, circle.id) if counted else (0, 0, 0)
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),
@@ -44,7 +45,9 @@ def shown_circle(
         joined=circle.id in view.circles,
         members=by_name(circle.members),
         reader=view.me in readers_of(circle),
-        items=notes_in_circle(db, circle.id) if counted else 0,
+        items=items,
+        pages=pages,
+        files=files,
         returning=tuple(map(member, returning(db, view, circle))),
         admin=view.me in circle.admins and circle.id in view.circles,
         continuations=tuple(

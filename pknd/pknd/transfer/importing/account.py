@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from functools import cache
 
 from pkn_protocol.control.work import ImportAccount
-from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.library.links.titles import Origin, Titles, names_file
 from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import widens
@@ -31,8 +30,7 @@ def account_of(
     titles = cache(lambda audience: Titles(db, Origin(people.me, audience), friends=True))
     for number, plan in plans.items():
         one = survey.files[number]
-        is_text = not one.is_shown and (one.targets or plan.file.path.suffix.lower() in NOTE_SUFFIXES)
-        if not (is_text or survey.unfolded.conversions.is_page(survey.path(number))):
+        if one.is_file:
             continue
         pages += 1
         counts[True, False] += survey.unfolded.conversions.lost_pictures.get(survey.path(number), 0)
@@ -57,4 +55,5 @@ def account_of(
         counts[True, True],
         counts[True, False],
         survey.unfolded.all_omissions().listed(),
+        len(plans) - pages,
     )

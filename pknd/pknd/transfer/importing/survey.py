@@ -92,6 +92,8 @@ class Surveyed:
     targets: tuple[tuple[str, int | Cid | None], ...] = ()
     """Each link as it is written, and its target."""
     notes: tuple[str, ...] = ()
+    is_file: bool = False
+    """It stays a file, and becomes no page."""
     is_shown: bool = False
     has_place: bool = False
     needs_link: bool = False
@@ -210,6 +212,7 @@ class Survey:
                 source,
                 noted,
                 notes=notes_on(captured),
+                is_file=captured.kind == "file",
                 returns=returns,
             )
             if source is None and self.retracted is not None:

@@ -145,6 +145,6 @@ async def test_the_browser_asks_once_and_two_browsers_notify_once(tmp_path):
         async with listening_tab(ben) as first, listening_tab(ben) as second:
             await settle(SOON)
             assert len(first + second) == 1
-        assert "Get notified?" in (await browser.get("/"))[1]
+        assert "Get notified?" in (await browser.get("/inbox"))[1]
         assert "Turn on notifications" in (await browser.send("/notifications", notifications="off"))[1]
-        assert "Get notified?" not in (await browser.get("/"))[1]
+        assert "Get notified?" not in (await browser.get("/inbox"))[1]

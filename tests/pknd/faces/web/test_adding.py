@@ -134,7 +134,9 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
         browser_of(ben.daemon) as bens,
     ):
         address, plan = await drop(anns, "circle=aero", BOOK)
-        assert "Everyone in aero can read" in plan and "Only you can read 1 file" in plan and "id_rsa" in plan
+        assert (
+            "Everyone in aero can read" in plan and "Only you can read 1 of them" in plan and "id_rsa" in plan
+        )
         assert "pkn-upload" not in plan and not await places(ben)
         account = await confirm(anns, address, former="old.example")
         assert "Working: " in account and "Without a target" not in account and "pkn-upload" not in account
@@ -149,7 +151,7 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
         await settle()
         newer = {**BOOK, "book/leave.md": LEAVE.replace("Ten", "Thirty")}
         address, plan = await drop(anns, "circle=aero", newer)
-        assert "1 new or changed file" in plan and "newer versions of these" not in plan
+        assert "1 new or changed" in plan and "newer versions of these" not in plan
         await confirm(anns, address)
         assert await places(ben) == first and len(await places(ann, "private")) == 1
         assert re.findall("Ask Ben|Thirty", (await seen(ben.daemon, first["/Leave"])).text or "") == [

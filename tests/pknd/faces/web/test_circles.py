@@ -66,7 +66,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         await published(anna, "# Handbook", "aero")
         _, page = await browser.send("/invitations", circle="aero", lasts="month")
         await b.network.joins.join(JoinRequest(page))
-        assert "joined the team <bdi>aero" in (await browser.get("/"))[1]
+        assert "joined the team <bdi>aero" in (await browser.get("/inbox"))[1]
         _, page = await browser.send("/circles/add", name="aero", person="Bruno", called="Bruno B")
         assert "Bruno B</a>" in page
         await reaches(

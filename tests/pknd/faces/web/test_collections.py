@@ -75,3 +75,34 @@ async def test_a_folder_is_followed_into_a_folder_of_the_tree(browser, tmp_path)
     assert "Readers will see the names" in (await browser.send("/folders", do="plan", **form))[1]
     await browser.send("/folders", do="follow", **form)
     assert "All about staff." in (await browser.get("/folder?path=/handbook/hr"))[1]
+
+
+async def test_the_import_and_the_home_count_alike(anna, browser, tmp_path):
+    await browser.send("/circles/new", name="team")
+    files = FILES | {"plan.bin": "\0\1", "notes.txt": "Plain words"}
+    done = await imported(anna, write(tmp_path / "book", files), audience="team", pages=True)
+    assert (done["account"]["pages"], done["account"]["files"]) == (4, 2)
+    assert (await browser.send("/folder/new?circle=team&path=/", name="Empty", title="Empty"))[0] == 200
+    _, home = await browser.get("/")
+    for part in ("masthead", "changes"):
+        assert "4 pages and 2 files" in part_of(home, part).text_content()
+
+
+async def test_move_offers_the_tree_by_its_titles(anna, browser, tmp_path):
+    await browser.send("/circles/new", name="team")
+    await imported(anna, write(tmp_path / "book", FILES | {"it/vpn.md": "# VPN"}), audience="team")
+    move = "/move?circle=team&path=/it"
+    choices = part_of((await browser.get(move))[1], "main").xpath(".//input[@name='place']")
+    places = {one.getparent().text_content(): one.get("value") for one in choices}
+    assert list(places) == ["team", "People"]
+    await browser.send(move, circle="team", place=places["People"], new="tools", name="it")
+    assert "VPN" in (await browser.get("/folder?circle=team&path=/hr/tools/it"))[1]
+
+
+async def test_the_sidebar_lists_public_notes_once_there_is_one(browser):
+    for readers in ("private", "trusted", "public"):
+        _, page = await browser.send("/write", text=f"For {readers}", to=readers)
+        places = part_of(page, "places").text_content()
+        assert ("Public notes" in places) == (readers == "public")
+        assert "Feeds" not in places
+    assert "Feeds" in part_of((await browser.get("/mine"))[1], "main").text_content()

@@ -307,20 +307,20 @@ async def test_a_folder_moves_whole_and_merges_only_after_a_yes(tmp_path: Path) 
                 one.path for one in (await ann.daemon.library.collections.tree(TreeRequest("aero"))).folders
             }
 
-        await move("/hr", parent="Archive")
+        await move("/hr", new="Archive")
         assert "would merge" not in await move("/archive/hr", title="People")
         assert await folders() == {"/archive", "/archive/hr"}
-        await move("/archive/hr", parent="")
+        await move("/archive/hr", place="to=aero&path=/")
         assert "cannot be a folder" in await move("/hr", name="..")
-        assert "inside itself" in await move("/hr", parent="People")
+        assert "inside itself" in await move("/hr", new="People")
         await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
-        assert "is a restricted section" in await move("/hr", parent="Board")
+        assert "is a restricted section" in await move("/hr", new="Board")
         _, page = await browser.send("/write", text="Salaries", to="aero", folder="board/pay")
         assert "is a restricted section" in page and "Salaries" in page
         assert "is a restricted section" in await move("/hr", name="board")
-        assert "merges the folder" not in await move("/hr", to="board")
+        assert "merges the folder" not in await move("/hr", place="to=board&path=/")
         await add(ann, "Pay", to="board")
-        assert "merges the folder" in await move("/hr", to="board")
+        assert "merges the folder" in await move("/hr", place="to=board&path=/")
         assert "would merge" in await move("/hr", name="Archive")
         assert "would merge" in await move("/hr", name="", merge="/archive")
         assert await folders() == {"/archive", "/hr"}

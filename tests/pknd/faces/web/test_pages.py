@@ -200,9 +200,9 @@ async def test_a_cutting_names_its_original(anna: Inside, browser: Browser) -> N
 async def test_a_saved_search_is_kept_until_it_is_forgotten(browser: Browser) -> None:
     await browser.send("/write", title="Rye", text="Rye needs water.", to="private")
     await browser.send("/searches", q="rye bread")
-    assert "rye bread" in (await browser.get("/"))[1]
+    assert "rye bread" in (await browser.get("/watched"))[1]
     await browser.send("/searches/rye%20bread/remove")
-    assert "rye bread" not in (await browser.get("/"))[1]
+    assert "rye bread" not in (await browser.get("/watched"))[1]
 
 
 async def two_versions(anna: Inside, one: str, other: str) -> str:

@@ -59,8 +59,8 @@ async def test_a_page_is_signed_as_it_was_read_and_moves_into_a_section_and_back
         assert 'name="keep" value="yes" checked' in (await browser.get(f"/items/{item}/readers"))[1]
         await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
         for here, there in (("aero", "board"), ("board", "aero")):
-            assert f'<option value="{there}">' in (await browser.get(f"/move?item={item}"))[1]
-            form = {"move": "yes", "circle": here, "to": there}
+            assert f'value="to={there}&amp;path=%2F"' in (await browser.get(f"/move?item={item}"))[1]
+            form = {"move": "yes", "circle": here, "place": f"to={there}&path=/"}
             [plan] = re.findall(
                 r'name="plan" value="(.*?)"', (await browser.send(f"/move?item={item}", **form))[1]
             )
@@ -89,13 +89,13 @@ async def test_a_folder_reaches_a_section_by_move(tmp_path: Path) -> None:
         item, move = await page(ann, "# Pay\n"), "/move?circle=aero&path=/hr/pay"
         await browser.send(f"/move?item={item}", folder="hr/pay")
         await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
-        assert '<option value="board">' in (await browser.get(move))[1]
+        assert 'value="to=board&amp;path=%2F"' in (await browser.get(move))[1]
         form = {
             "move": "yes",
             "circle": "aero",
-            "to": "board",
+            "place": "to=board&path=/",
             "path": "/hr/pay",
-            "parent": "old",
+            "new": "old",
             "name": "pay",
         }
         [plan] = re.findall(r'name="plan" value="(.*?)"', (await browser.send(move, **form))[1])

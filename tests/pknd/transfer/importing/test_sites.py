@@ -359,3 +359,19 @@ def test_an_ordinary_note_stays_as_it_is(tmp_path):
 def test_other_wikis_syntax_is_rendered(text, has, lacks):
     assert has in markdown_html(text)
     assert lacks not in markdown_html(text)
+
+
+@pytest.mark.parametrize("named", ["", "repository", "repository/src"])
+def test_a_theme_stays_out_wherever_its_site_lies(tmp_path, named):
+    theme = {"404.html", "_layouts/page.html", "_includes/bar.html", "_sass/all.scss", "assets/main.scss"}
+    content = {
+        "index.md",
+        "about.html",
+        "_includes/terms.md",
+        "assets/plan.png",
+        "guide/404.html",
+        "guide/a.js",
+    }
+    source = write(tmp_path / "repository" / "src", dict.fromkeys(theme | content, "Words"))
+    sites = Sites([tmp_path / named], as_pages=True)
+    assert {name for name in theme | content if sites.holds_back(source / name)} == theme

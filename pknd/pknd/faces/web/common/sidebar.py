@@ -26,7 +26,7 @@ from pknd.faces.web.common.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.faces.web.face import COOKIE, FACE, REVISION, SHOWN, STAMP, Face
 from pknd.faces.web.news.inbox import is_read
 from pknd.library.reading.collections import Level
-from pknd.storage.store.records.trees import Child, Folder
+from pknd.storage.store.records.trees import Child, Folder, Used
 
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
@@ -194,10 +194,11 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
     first = [(Root(one.name), TOP) for one in teams[:1]]
     branch = list(levels) or (first if opened.branch is None else opened.branch)
     favourites: list[Shelved] = []
-    copies = None
+    copies, used = None, Used()
     try:
         if any(face.social.people.view.colleagues.values()):
             copies = await face.network.deliveries.stage_in_teams()
+        used = await face.library.collections.used()
         favourites = await face.library.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
     except Exception as error:
@@ -223,6 +224,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
         favourites=favourites,
         online=_online(face),
         copies=copies,
+        used=used,
         root_of=Root,
     )
 

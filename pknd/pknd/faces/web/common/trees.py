@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Mapping
 from functools import lru_cache
-from typing import NamedTuple
-from urllib.parse import quote, urlencode
+from typing import Any, NamedTuple
+from urllib.parse import parse_qsl, quote, urlencode
 
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
@@ -13,7 +14,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import Face, Near
+from pknd.faces.web.face import Face, Near, field
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Entry, Folder
 
@@ -81,6 +82,14 @@ class TreeView:
 
     def owner_of(self, entry: Entry) -> str:
         return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name
+
+
+def with_destination(form: Mapping[str, Any]) -> dict[str, Any]:
+    """Spell out the place that was chosen in the tree of Move. Only a folder's form has a `name`."""
+    if not (place := dict(parse_qsl(field(form, "place")))):
+        return dict(form)
+    path = typed_path(f"{place.get('path', '')}/{field(form, 'new')}")
+    return {**form, "to": place.get("to", ""), "parent" if "name" in form else "folder": path}
 
 
 async def folder_meant(face: Face, circle: str | None, typed: str) -> str:

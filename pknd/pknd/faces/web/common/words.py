@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
 from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
@@ -183,3 +185,12 @@ def readers(audience: str, trusted: list[str], *, own: bool, author: str) -> str
 def few(names: list[str]) -> str:
     """Name three people, and count the others."""
     return listed(names if len(names) <= 3 else [*names[:3], f"{len(names) - 3} more"])
+
+
+def telling_tags(tags: Sequence[str], folder: str | None) -> list[str]:
+    """Leave out the tags that only repeat an item's folder."""
+
+    def plain(path: str | None) -> str:
+        return re.sub(r"[\s_-]", "", f"/{path or ''}/".casefold())
+
+    return [tag for tag in tags if plain(tag) not in plain(folder)]

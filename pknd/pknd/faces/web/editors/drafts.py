@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import mimetypes
+import re
 from dataclasses import replace
+from urllib.parse import quote
 
 from aiohttp import web
+from markupsafe import Markup
 
-from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.control.drafts import Draft
+from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
 from pknd.faces.web.common.words import sentence
-from pknd.faces.web.editors.draft_forms import NEW, after_its_page, changes_in, happened
+from pknd.faces.web.editors.draft_forms import NEW, after_its_page, happened
 from pknd.faces.web.editors.editor import Sheet, leave
-from pknd.faces.web.face import FACE, field, own_address
+from pknd.faces.web.editors.preview import preview_of
+from pknd.faces.web.face import FACE, Face, field, own_address
 from pknd.faces.web.pages.differences import places
+from pknd.formats.html.compared import compared
 from pknd.library.drafts.listing import difference
 from pknd.library.drafts.rebasing import Fate
 from pknd.storage.store.private_drafts import DraftFile, base_text
@@ -34,8 +40,27 @@ def routes() -> list[web.RouteDef]:
 async def _list(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     found = (await face.library.drafts.listed()).drafts
-    drafts = [(one, happened(one.cause), await changes_in(one)) for one in found]
+    drafts = [(one, happened(one.cause), await _formatted(face, one)) for one in found]
     return face.render(request, "drafts.html", drafts=drafts)
+
+
+async def _formatted(face: Face, draft: Draft) -> Markup | None:
+    """Render a draft as its readers would see it, with its changes marked. None if they would see none."""
+
+    async def render(text: str) -> Markup:
+        values = {"text": text, "title": draft.title, "attached": "\n".join(draft.files)}
+        try:
+            shown = await preview_of(face, values | {"item": draft.item or "", "to": draft.audience})
+        except DomainError:  # Its page or team is gone.
+            shown = await preview_of(face, values)
+        stored = rf'="/drafts/file?draft={quote(draft.id)}&amp;name=\1"'
+        return Markup(re.sub(r'="/pending/([^/"]+)[^"]*"', stored, shown.text))  # noqa: S704 - a clean text
+
+    after = await render(draft.text or "")
+    for one, _ in await face.library.drafts.of(parse_cid(draft.item)) if draft.item else ():
+        if one.id == draft.id and one.base and one.base.content:
+            return await asyncio.to_thread(compared, await render(one.base.content.text), after)
+    return after
 
 
 async def _file(request: web.Request) -> web.StreamResponse:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from typing import Any
 
 from aiohttp import web
 
@@ -28,23 +29,21 @@ _NUMBER_CHARS = 16
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/", _home),
         web.post("/news/seen", _seen),
         web.get("/events", _events),
     ]
 
 
-async def _home(request: web.Request) -> web.StreamResponse:
+async def own_home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
     on_phone = ON_PHONE in request.app
     if not on_phone and await services.library.identity.awaits_name():
         return go_to("/welcome")
-    news, mine, questions, watches = await asyncio.gather(
+    news, mine, questions = await asyncio.gather(
         services.library.news.news(limit=_NEWS_LINES, bundled=True),
         services.library.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
-        services.library.news.watches(with_pages=False),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
     near, undelivered = await face.near(), await services.network.deliveries.undelivered()
@@ -56,30 +55,38 @@ async def _home(request: web.Request) -> web.StreamResponse:
         upto=news.upto,
         looked=news.looked,
         left=news.left,
-        trusting=news.trusting,
-        joined=news.joined,
-        members=news.members,
-        refused=news.refused,
-        roles=news.roles,
+        unseen=news,
         questions=[(one, await _own_note_on(face, one), await _passing(face, one)) for one in questions],
         digest=_digest(news, questions, undelivered),
         undelivered=undelivered,
         circles=await face.circles(counted=True),
         viewed=await services.library.shelf.viewed(_LATELY),
         mine=mine.items,
-        watches=watches.watches,
         notes=sum(one.items for one in near.people),
-        # They name paths and addresses, and are mended on the computer.
-        problems=() if on_phone else services.problems(),
-        alerts=()
-        if on_phone
-        else [
-            one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
-        ],
+        **await warnings_of(request),
         strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
         colleagues_online=any(one.online and one.circles for one in near.people),
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
     )
+
+
+async def needs_own_home(face: Face) -> bool:
+    """Tell whether a name is missing, or a change of rights must not wait until the user opens the inbox."""
+    news = await face.library.news.news(limit=1, bundled=True)
+    if news.roles or news.refused or news.trusting or not all(one.present for one in news.members):
+        return True
+    return await face.library.identity.awaits_name()
+
+
+async def warnings_of(request: web.Request) -> dict[str, Any]:
+    """Gather what alerts.html shows. It names paths and addresses, so a phone gets none of it."""
+    if ON_PHONE in request.app:
+        return {"problems": (), "alerts": ()}
+    services = request.app[FACE].services
+    alerts = [
+        one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
+    ]
+    return {"problems": services.problems(), "alerts": alerts}
 
 
 async def _seen(request: web.Request) -> web.StreamResponse:

@@ -64,6 +64,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
         more_earlier=min(2 * shown, MOST_LINES) if shown < MOST_LINES else None,
         others=[line for line in news.lines if not line.personal],
         upto=news.upto,
+        unseen=news,
         earlier=await feed.news(limit=shown, bundled=not every, seen=True),
         every=every,
         to_read=news.to_read,

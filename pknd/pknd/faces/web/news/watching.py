@@ -45,7 +45,9 @@ async def _list(request: web.Request) -> web.StreamResponse:
         f"/items/{one.item}" if one.item else Root(one.circle, one.author).address(one.folder)
         for one in watched
     ]
-    return face.render(request, "watched.html", watched=list(zip(watched, addresses, strict=True)))
+    searches = await face.library.news.watches(with_pages=False)
+    pairs = list(zip(watched, addresses, strict=True))
+    return face.render(request, "watched.html", watched=pairs, watches=searches.watches)
 
 
 async def _change(request: web.Request) -> web.StreamResponse:

@@ -15,7 +15,7 @@ from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
 from pknd.faces.web.common.usual_readers import usual_readers
-from pknd.faces.web.common.words import measures
+from pknd.faces.web.common.words import measures, telling_tags
 from pknd.faces.web.face import FACE, REVISION, Face, digest
 from pknd.faces.web.news.inbox import read_entries
 from pknd.faces.web.news.watching import page_bell
@@ -96,7 +96,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         is_tagging="tagging" in request.query,
         marks=await face.library.shelf.marks(detail.item),
         bell=await page_bell(face, detail.item),
-        has_old_versions=await items.has_old_versions(detail),
+        tags=telling_tags(detail.tags, detail.folder),
         circles=await face.circles()
         if detail.from_feed or (detail.audience == "public" and not by.own)
         else (),

@@ -15,7 +15,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, folder_meant, tree_around
+from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, folder_meant, tree_around, with_destination
 from pknd.faces.web.face import FACE, Face, digest, field
 
 
@@ -52,7 +52,7 @@ async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
 
 async def _change(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
-    fields = await face.form(request)
+    fields = with_destination(await face.form(request))
     wanted = _wanted(fields)
     circles = [one.name for one in await face.circles()]
     if field(fields, "kind") == "usual" and field(fields, "to") in circles:
@@ -84,7 +84,7 @@ async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: A
 
 async def _change_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = dict(await face.form(request))
+    fields = with_destination(await face.form(request))
     if "parent" in fields:
         fields["folder"] = typed_path(f"{field(fields, 'parent')}/{field(fields, 'name')}")[1:]
     path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))

@@ -62,8 +62,10 @@ async def render_about(request: web.Request, template: str, item: ItemDetail, **
 async def _history(request: web.Request) -> web.StreamResponse:
     items, ref, page = request.app[FACE].library.items, request.match_info["item"], asked_page(request)
     item, history = await items.show(ref, fetch=False, timeout_s=0), await items.history(ref, page)
-    paging = Paging(page, history.total)
-    return await render_about(request, "history.html", item, versions=history.versions, paging=paging)
+    paging, has_old = Paging(page, history.total), await items.has_old_versions(item)
+    return await render_about(
+        request, "history.html", item, versions=history.versions, paging=paging, has_old_versions=has_old
+    )
 
 
 async def _changes(request: web.Request) -> web.StreamResponse:

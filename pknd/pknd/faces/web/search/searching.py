@@ -31,6 +31,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
+from pknd.faces.web.common.words import telling_tags
 from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
 from pknd.library.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
@@ -229,8 +230,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         longer=2 * wait_ms // 1000,
         waiting=lambda how: str(request.rel_url.update_query(wait=how)),
         cursor=None if listed is None else listed.cursor,
-        by_whom=_shares(one.author for one in found if not one.feed),
-        about=_shares(tag for one in found for tag in one.tags),
+        about=_shares(tag for one in found for tag in telling_tags(one.tags, getattr(one, "folder", ""))),
         by=near.me if wanted.by == "me" else near[wanted.by or ""],
     )
 
@@ -240,14 +240,14 @@ async def _save(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     words = " ".join(field(await face.form(request), "q").split())
     await face.library.news.save(words[:WATCH_NAME_CHARS], WatchRequest(words))
-    return go_to("/#searches")
+    return go_to("/watched#searches")
 
 
 async def _forget(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     await face.library.news.remove(request.match_info["name"])
-    return go_to("/")
+    return go_to("/watched")
 
 
 async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:

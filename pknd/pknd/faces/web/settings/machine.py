@@ -145,7 +145,7 @@ async def _skip_release(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     await face.services.newer_releases.dismiss()
-    return go_to("/" if field(fields, "back") == "/" else "/machine")
+    return go_to("/" if field(fields, "back") in ("/", "/circle") else "/machine")
 
 
 async def _meaning(request: web.Request) -> web.StreamResponse:

@@ -19,6 +19,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.news.home import needs_own_home, own_home, warnings_of
 from pknd.faces.web.news.inbox import is_read
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
@@ -38,6 +39,7 @@ def routes() -> list[web.RouteDef]:
     # Names stand in the query: a browser would take a circle ".." out of a path.
     return [
         web.get("/circles", _all),
+        web.get("/", partial(_start, said)),
         web.get("/circle", partial(_home, said)),
         web.get("/circle/people", partial(_people, said)),
         web.post(f"/circles/{{act:{_ACTS}}}", partial(_act, said)),
@@ -58,15 +60,23 @@ async def _all(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
+async def _start(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    if (answer := await _if_out(request)) is not None:
+    if (team := face.only_team()) and not await needs_own_home(face):
+        return await _home(said, request, team)
+    return await own_home(request)
+
+
+async def _home(said: _Said, request: web.Request, name: str = "") -> web.StreamResponse:
+    face = request.app[FACE]
+    if not name and (answer := await _if_out(request)) is not None:
         return answer
-    circle = await face.social.circles.circle(request.query.get("name", ""), copies=False)
+    circle = await face.social.circles.circle(name or request.query.get("name", ""), copies=False)
     near = await face.speakers()
     context = await _shared_context(face, said, circle, near)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
+    is_start = face.only_team() == circle.name
     shelf, wanted = face.library.shelf, TreeRequest(circle.name)
     since = await shelf.visit(circle.name, is_seen=is_read(request))
     news = since and await recent_lines(face, wanted, limit=_MOST_NEWS, since=since)
@@ -81,9 +91,12 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
         has_news=bool(news and news.lines),
         recent=news if news and news.lines else await recent_lines(face, wanted, limit=_RECENT),
         undelivered=[
-            one for one in await face.network.deliveries.undelivered() if one.audience == circle.name
+            one
+            for one in await face.network.deliveries.undelivered()
+            if is_start or one.audience == circle.name
         ],
         questions=asked.items,
+        **(await warnings_of(request) if is_start else {"alerts": ()}),
         **context,
         **await folder_context(face, wanted, near),
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
@@ -17,14 +17,15 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import TreeView, folder_meant
+from pknd.faces.web.common.trees import TreeView, folder_meant, with_destination
 from pknd.faces.web.common.words import sentence
-from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
+from pknd.faces.web.face import FACE, ON_PHONE, Face, Near, field, go_to, number
 from pknd.faces.web.news.watching import folder_bell
 from pknd.faces.web.pages.formatted import formatted
 from pknd.faces.web.pages.versions import may_edit, note_read
 from pknd.faces.web.teams.recent_changes import recent_lines
 from pknd.library.editing.moves import no_folder
+from pknd.storage.store.records.trees import Folder
 
 _LISTED, _CHANGES, _NAMED = 100, 50, 10
 _POSITIONS = 500
@@ -106,16 +107,27 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
         item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     around = item and await collections.branch_of(item.id, limit=_POSITIONS)
     tree = TreeView(around or await collections.branch(replace(wanted, limit=_POSITIONS)), near)
+    places = await _places(face, tree.circle, item)
+    names = [] if ON_PHONE in request.app else [one.name for one in places]
     return face.render(
         request,
         "collection/move.html",
         item=item,
         tree=tree,
-        folders=(await collections.tree(TreeRequest(tree.circle, limit=1))).folders,
+        trees={name: await _subfolders(face, name) for name in names or [tree.circle or ""]},
         title="" if item else await collections.folder_title(wanted),
-        places=await _places(face, tree.circle, item),
+        places=places,
         **refused,
     )
+
+
+async def _subfolders(face: Face, circle: str) -> dict[str, list[Folder]]:
+    """Map each folder of a tree to those in it."""
+    found = defaultdict(list)
+    tree = await face.library.collections.tree(TreeRequest(circle or None, limit=1), is_whole=False)
+    for one in tree.folders:
+        found[trail(one.path)[-2]].append(Folder(one.path, one.title))
+    return found
 
 
 async def _places(face: Face, circle: str | None, item: ItemDetail | None) -> list[Circle]:
@@ -130,7 +142,8 @@ async def _places(face: Face, circle: str | None, item: ItemDetail | None) -> li
 
 async def _move(request: web.Request) -> web.StreamResponse:
     """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
-    face, item, form = request.app[FACE], request.query.get("item"), await request.app[FACE].form(request)
+    face, item = request.app[FACE], request.query.get("item")
+    form = with_destination(await face.form(request))
     if field(form, "to") not in ("", field(form, "circle")):
         # The form goes on to the plan, which is closed to phones.
         plan = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 from pathlib import Path
 
@@ -20,7 +21,7 @@ _BUILD_FILE = re.compile(
 """Names that only tools use, whichever generator builds the site."""
 _TOOL = re.compile(
     r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
-    r"|(?:Make|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
+    r"|(?:Make|Brew|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
 )
 """Names of tools at the top of a repository. Elsewhere they may be a guide's examples."""
 _REPOSITORY = (
@@ -44,6 +45,17 @@ _CODE = frozenset(
 )
 _SETTINGS = (".yml", ".yaml", ".json", ".toml", ".cfg", ".ini")
 _THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "overrides", "static", "src", "theme"})
+_THEME_FOLDERS = {
+    # Jekyll's settings may lie above the imported folder.
+    ("_config.yml", "_layouts", "_sass"): ("_layouts", "_includes", "_sass", "_plugins", "_site"),
+    ("hugo.toml", "hugo.yaml", "archetypes/default.md"): ("layouts", "themes", "archetypes"),
+}
+"""The signs of a site's root, and the folders of its theme there."""
+_SITE_PART = re.compile(
+    r"(?:404|search)\.html|(?:redirects|search|manifest)\.json|(?:feed|sitemap)\.xml|robots\.txt"
+    r"|admin/(?:index\.html|config\.yml)|scripts?/[^.]+|(?:.*/)?favicon.*(?<!\.md)"
+    r"|(?:_\w+|assets|static|css|js|fonts)/.*\.(?:[cm]?js|s?css|sass|less|map|woff2?|ttf|eot)"
+)
 
 
 def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
@@ -59,7 +71,7 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
         layout.generator is not Generator.NONE or (as_pages and _is_repository(path.parent, layout))
     ):
         return True
-    if as_pages and _is_tool(path, layout):
+    if as_pages and (_is_tool(path, layout) or _is_theme(path, layout)):
         return True
     if not as_pages or layout.generator is Generator.NONE:
         return as_pages and name in FOLDER_ORDERS
@@ -77,6 +89,21 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
     is_outside = not path.is_relative_to(layout.docs)
     is_theme = any(one in _THEMES and (is_outside or one[0] == "_" or one == "overrides") for one in folders)
     return suffix in _CODE or is_theme or (suffix in _SETTINGS and (is_outside or path.parent == layout.docs))
+
+
+def _is_theme(path: Path, layout: Layout) -> bool:
+    """Tell whether a file belongs to the theme of a site whose root is any folder above it."""
+    parts = path.parts[len(layout.top.parts) :]
+    for depth, name in enumerate(parts):
+        is_part = _SITE_PART.fullmatch("/".join(parts[depth:]))
+        # Included Markdown has words that readers of the site saw.
+        is_text = name == "_includes" and path.suffix in MARKDOWN
+        for signs, folders in _THEME_FOLDERS.items():
+            if is_part or (name in folders and not is_text):
+                root = layout.top.joinpath(*parts[:depth])
+                if any(os.path.lexists(root / sign) for sign in signs):
+                    return True
+    return False
 
 
 def _is_repository(folder: Path, layout: Layout) -> bool:

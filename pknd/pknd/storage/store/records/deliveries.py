@@ -14,6 +14,7 @@ from pkn_protocol.records.copies import KIND as COPIES
 from pkn_protocol.records.copies import read_copies
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
 _PACKED_BYTES = 1024 * 1024
@@ -128,9 +129,14 @@ def waiting_audiences(db: sqlite3.Connection) -> list[str]:
 
 
 def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
+    is_text = f"kind NOT IN {('file', *_WITHOUT_HEAD)}"
+    is_blank = (
+        f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND {IS_BLANK_FRONT})"  # noqa: S608
+    )
+    # An empty folder is no page, but it must not pass for delivered when it waits alone.
     rows = db.execute(
-        f"SELECT audience, stage, sum(kind NOT IN {('file', *_WITHOUT_HEAD)}), sum(kind = 'file'),"  # noqa: S608
-        " sum(kind = 'comment'),"
+        f"SELECT audience, stage, max(sum({is_text} AND NOT {is_blank}), min({is_text})),"  # noqa: S608
+        " sum(kind = 'file'), sum(kind = 'comment'),"
         " count(DISTINCT coalesce(item, id)) FILTER (WHERE kind IN ('retraction', 'drop')),"
         " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
         f" FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"

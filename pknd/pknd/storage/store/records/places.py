@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import Held, get, get_row
+from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import packed, state_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -27,6 +27,11 @@ RANKED, UNRANKED = "\x02", "\x03"
 FRONT_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
 """Every release takes a file of this name for the front page."""
+IS_BLANK_FRONT = (
+    f"name IS '{BLANK_FRONT_NAME}' AND folder <> '{TOP}'"  # noqa: S608
+    " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = item_state.record AND size <= 1)"
+)
+"""The condition on `item_state` for the empty page that holds a new folder open. Users see no page in it."""
 _ORDERED_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
@@ -163,21 +168,25 @@ def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     )
 
 
-def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
-    """Count a circle's items, without attachments."""
-    query = "SELECT count(*) FROM item_state WHERE circle = ? AND live AND NOT attached"
-    return int(db.execute(query, (circle,)).fetchone()[0])
+def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]:
+    """Count the entries of a circle's tree, the pages among them, and its files with the attached ones."""
+    # Two indexes answer, so no row of an ordinary page is read.
+    entries, blank = db.execute(
+        f"SELECT count(*), count(*) FILTER (WHERE position < ? AND {IS_BLANK_FRONT})"  # noqa: S608
+        " FROM item_state WHERE circle = ? AND live AND NOT attached",
+        (RANKED, circle),
+    ).fetchone()
+    files, listed = db.execute(
+        "SELECT count(*), count(*) FILTER (WHERE NOT attached) FROM record INDEXED BY record_kind"
+        " CROSS JOIN item_state ON record = record.rowid WHERE kind = 'file' AND circle = ? AND live",
+        (circle,),
+    ).fetchone()
+    return entries, entries - blank - listed, files
 
 
 def is_blank_front(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether an item is the empty front page that holds a new folder open. Users see no page in it."""
-    row = db.execute(
-        "SELECT record FROM item_state WHERE item = ? AND name = ? AND folder <> ?",
-        (item, BLANK_FRONT_NAME, TOP),
-    ).fetchone()
-    if row is None or (held := get_row(db, row[0])) is None or not isinstance(body := held.record.body, Item):
-        return False
-    return body.payload is not None and body.payload.size <= 1
+    query = f"SELECT 1 FROM item_state WHERE item = ? AND {IS_BLANK_FRONT}"  # noqa: S608
+    return db.execute(query, (item,)).fetchone() is not None
 
 
 def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:

@@ -10,6 +10,7 @@ from typing import NamedTuple, TypeAlias
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_RANK, TOP
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.sync.facts import PUBLIC_SCOPE
 from pknd.storage.store.records.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
 from pknd.storage.store.records.lookup import Filter, filter_clauses
@@ -66,6 +67,23 @@ class Folder(NamedTuple):
 
 
 Child: TypeAlias = Entry | Folder
+
+
+class Used(NamedTuple):
+    """The lists beside the user's own tree that have anything in them."""
+
+    bookmarks: bool = False
+    feeds: bool = False
+    public_notes: bool = False
+
+
+def used_by(db: sqlite3.Connection, me: AuthorId) -> Used:
+    query = (
+        "SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND head AND shown),"
+        " EXISTS (SELECT 1 FROM feed), EXISTS (SELECT 1 FROM record INDEXED BY record_period"
+        " WHERE wire AND scope = ? AND author = ? AND head AND shown)"
+    )
+    return Used(*map(bool, db.execute(query, (PUBLIC_SCOPE, me)).fetchone()))
 
 
 def in_order(children: Iterable[Child]) -> list[Child]:
