@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from tests.support.chromium import Visit, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
@@ -68,6 +69,7 @@ def test_a_new_page_is_empty_beside_a_draft(chromium: Browser, anna: InsideNode)
 
 
 def comment_on(page: Page, passage: str) -> None:
+    page.wait_for_load_state()
     page.locator(".prose p", has_text=passage).select_text()
     page.get_by_role("button", name="Comment on this").click()
 
@@ -100,3 +102,21 @@ def test_unsent_comments_follow_an_erasure(chromium: Browser, anna: InsideNode) 
         page.wait_for_function("() => !JSON.stringify(sessionStorage).includes('Too short')")
         page.goto(page.url.replace("machine", "drafts"))
         expect(page.locator("main")).to_contain_text("Too short")
+
+
+def test_a_refused_comment_and_a_lost_reply_stay(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nKnock twice.\n", anna)
+    question = anna.pkn("comment", item, "How often?")["id"]
+    page = Visit(chromium, anna).page
+    go(page, address := f"{page.url}items/{item}")
+    page.locator("summary", has_text="Reply").click()
+    page.get_by_label("Your reply").fill("Thrice")
+    comment_on(page, "Knock")
+    (beside := page.get_by_label("Your words on this passage")).fill("Or ring")
+    page.locator("[name=quote]").evaluate("one => one.value = 'words that are gone'")
+    page.get_by_role("button", name="Send").click()
+    page.wait_for_url("**/comments")
+    anna.pkn("retract", question, "--yes")
+    page.goto(address)
+    expect(beside).to_have_value("Or ring")
+    expect(page.get_by_label("Your comment")).to_have_value("Thrice")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
@@ -22,18 +22,24 @@ from pknd.faces.web.face import COOKIE, SHOWN, TOKEN_FIELD, WARNINGS, Face, dige
 _TICKET = "outcome"
 _MOST_FORMS = 64
 _KEPT_MS = 3600_000
+_VIEW_SECONDS = 60
+"""A view may have recovery words or erased ones, so it does not stay in memory."""
+_SHOWN_ONCE = "the answer to a form is shown only once, and nothing was sent again"
 _UPLOADS = ("/import", "/signatures", "/restore/file")
 """These forms are read as they arrive, and publish nothing."""
 
 
 @dataclass
 class _Outcome:
-    """The address that a form has led to, or its view. Neither: it has not acted."""
+    """The address that a form has led to, or its view and the address that it came from."""
 
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     address: str = ""
     warnings: Sequence[str] | None = None
     view: tuple[web.Response, tuple[str, Mapping[str, Any]]] | None = None
+
+    def keep_briefly(self) -> None:
+        asyncio.get_running_loop().call_later(_VIEW_SECONDS, setattr, self, "view", None)
 
 
 class SentForms:
@@ -59,17 +65,18 @@ class SentForms:
         values = [(name, getattr(value, "filename", value)) for name, value in fields.items()]
         outcome = self._outcomes.setdefault(digest((request[COOKIE], request.path_qs, values)), _Outcome())
         async with outcome.turn:
-            if not (outcome.address or outcome.view):
+            if not outcome.address:
                 response = await handler(request)
-                outcome.address, outcome.warnings = (
-                    response.headers.get("Location", ""),
-                    request.get(WARNINGS),
-                )
+                outcome.address = response.headers.get("Location", "")
+                outcome.warnings = request.get(WARNINGS)
                 is_view = response.status == web.HTTPOk.status_code and SHOWN in request
                 if not (is_view and isinstance(response, web.Response)):
                     # A refused form or a download may be tried again.
                     return response
                 outcome.view = response, request[SHOWN]
+                outcome.address = own_address(URL(request.headers.get("Referer", "")).raw_path_qs) or "/"
+                outcome.warnings = [_SHOWN_ONCE]
+                outcome.keep_briefly()
         if outcome.view:
             return self._lead_to_view(request, outcome)
         if outcome.warnings is None:
@@ -77,8 +84,9 @@ class SentForms:
         return self._face.saved(request, outcome.address, outcome.warnings)
 
     def _lead_to_view(self, request: web.Request, outcome: _Outcome) -> web.Response:
-        ticket, came_from = self._face.random_bytes(8).hex(), URL(request.headers.get("Referer", "/"))
-        self._tickets[request[COOKIE], ticket] = _Outcome(address=came_from.raw_path_qs, view=outcome.view)
+        ticket = self._face.random_bytes(8).hex()
+        self._tickets[request[COOKIE], ticket] = copy = replace(outcome)
+        copy.keep_briefly()
         return go_to(str(request.rel_url.update_query({_TICKET: ticket})))
 
     def _show(self, request: web.Request) -> web.Response:
@@ -87,6 +95,8 @@ class SentForms:
         if outcome.view is None:
             has_view = request.match_info.http_exception is None
             address = str(request.rel_url.without_query_params(_TICKET)) if has_view else outcome.address
-            return go_to(own_address(address) or "/")
+            address = own_address(address) or "/"
+            is_seen = request.headers.get("Sec-Fetch-Mode") == "navigate"
+            return self._face.saved(request, address, [_SHOWN_ONCE]) if is_seen else go_to(address)
         (response, request[SHOWN]), outcome.view = outcome.view, None
         return web.Response(body=response.body, headers=response.headers)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
@@ -11,16 +13,29 @@ from cachetools import LRUCache
 from pkn_protocol.live.drafts import Content
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import start_of
-from pknd.faces.web.face import FACE, digest, field
+from pknd.faces.web.face import FACE, Face, digest, field
 from pknd.library.drafts.rebasing import origin_of
 from pknd.library.drafts.service import Form
-from pknd.storage.store.private_drafts import PrivateDraft, base_text
+from pknd.storage.store.private_drafts import Cause, PrivateDraft, base_text, read_base
 
 _MOST_PAGES = 32
+_KEPT_SECONDS = 24 * 3600
 
 
 def routes() -> list[web.RouteDef]:
     return [web.post("/items/{item}/unsent", partial(_follow, LRUCache(_MOST_PAGES)))]
+
+
+async def _origin(face: Face, ref: str, start: str) -> str:
+    """Describe the page's text, unless it has lost words since `start`."""
+    with suppress(DomainError, ValueError):
+        now = await start_of(
+            face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
+        )
+        old, new = read_base(start or now), read_base(now)
+        if (old.item, old.level) == (new.item, new.level):
+            return now
+    return start
 
 
 async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.StreamResponse:
@@ -31,12 +46,7 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
     text, start = field(fields, "text"), field(fields, "start")
-    try:
-        origin = starts.get(start, start) or await start_of(
-            face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
-        )
-    except DomainError:
-        origin = ""
+    origin = starts.get(start) or await _origin(face, ref, start)
     name, drafts = digest((ref, text)), face.library.drafts
     draft = PrivateDraft(
         name,
@@ -51,11 +61,13 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     fate = outcome.fate.name.lower()
     if base := origin_of(outcome.draft):
         start = base_text(replace(base, content=None))
-        starts[start] = outcome.draft.fields["origin"]
+        if base.content is not None and start not in starts:
+            starts[start] = outcome.draft.fields["origin"]
+            asyncio.get_running_loop().call_later(_KEPT_SECONDS, starts.pop, start, None)
     elif field(fields, "shown"):
         fate = "stands"
     else:
         # The page is gone, and its field with it.
-        fate = "ended"
+        fate, draft = "ended", replace(draft, cause=Cause.MIXED) if origin == start else draft
         await drafts.save(Form(replace(draft, present=outcome.draft.present, fields={"to": "private"})))
     return web.json_response({"text": outcome.draft.present.text, "start": start, "fate": fate})

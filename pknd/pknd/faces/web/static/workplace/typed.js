@@ -3,12 +3,14 @@ import { isNewVisit, recall, store } from "./stored.js";
 import { say } from "./toast.js";
 import { onView } from "./view.js";
 
-/** @typedef {{ action: string, text: string, start?: string, passage?: string, isSent?: boolean }} Words */
+/** @typedef {{ action: string, text: string, start?: string, passage?: string, isSent?: boolean, view?: string }} Words */
 /** @typedef {HTMLTextAreaElement & { form: HTMLFormElement }} Field */
 
 const FIELD = "form:not([data-editor]) [name=text]:not([type])";
 /** @type {Map<string, Words>} */
 const kept = new Map(recall("typed"));
+/** @type {Set<string>} The keys of the words that this view refuses. */
+const refused = new Set();
 const save = () => store("typed", [...kept]);
 const fieldsIn = (/** @type {ParentNode} */ part) =>
   /** @type {Field[]} */ ([...part.querySelectorAll(FIELD)]);
@@ -39,7 +41,8 @@ async function follow(key, words) {
   }
   save();
   const field = find();
-  if (!field) return;
+  // The new wording of a comment that is gone must not return.
+  if (!field) return key.endsWith(" ") && kept.has(key) ? moveBelow(key, words) : undefined;
   const isShown = field.value !== field.defaultValue;
   field.autocomplete = "off";
   if (field.value !== words.text) field.value = words.text;
@@ -49,15 +52,30 @@ async function follow(key, words) {
   for (let box = field.closest("details"); box; box = box.parentElement?.closest("details") ?? null)
     box.open = true;
   field.closest("dialog")?.show();
+  // Words that were sent before a reload are still the same form, which acts once.
+  if (words.view) field.form.token.value = field.form.token.value.replace(/\..*/, `.${words.view}`);
   if (words.passage) field.form.dataset.passage = words.passage;
   field.form.dispatchEvent(new Event("pkn:restored"));
+}
+
+/** Show words whose own field the page lacks. @param {string} key @param {Words} words */
+function moveBelow(key, { action, text }) {
+  const below = /** @type {Field | null} */ (document.querySelector("textarea#comment"));
+  if (below?.form.getAttribute("action") !== action) return;
+  // That field gets its own words first.
+  if (!below.value && kept.has(keyOf(below))) return;
+  below.value = `${below.value}\n\n${text}`.trim();
+  kept.delete(key);
+  keepWords(below);
+  say("Your unsent comment is now below the page.");
 }
 
 let following = Promise.resolve();
 /** Bring all kept words up to their pages, and put them into their fields. The next change repeats a failure. */
 export function restoreWords() {
   following = following.then(async () => {
-    for (const [key, words] of kept) if (!words.isSent) await follow(key, words).catch(console.warn);
+    for (const [key, words] of kept)
+      if (!(words.isSent || refused.has(key))) await follow(key, words).catch(console.warn);
   });
   return following;
 }
@@ -80,21 +98,24 @@ addEventListener(
 );
 for (const type of ["submit", "reset"]) {
   addEventListener(type, ({ target, defaultPrevented }) => {
-    for (const key of target instanceof Element && !defaultPrevented ? fieldsIn(target).map(keyOf) : []) {
+    if (!(target instanceof HTMLFormElement) || defaultPrevented) return;
+    for (const key of fieldsIn(target).flatMap((field) => [keyOf(field), ...refused])) {
       if (type === "reset") kept.delete(key);
-      else Object.assign(kept.get(key) ?? {}, { isSent: true });
+      else Object.assign(kept.get(key) ?? {}, { isSent: true, view: target.token?.value.split(".")[1] });
       save();
     }
   });
 }
 
-// Sent words stay if their form has ended on a page of errors, which has no field for them.
+// A form that has acted ends in a redirect.
 for (const [key, words] of kept) {
-  const hasFailed = location.pathname === words.action && !document.querySelector("[name=text]");
-  if (words.isSent && isNewVisit && !hasFailed) kept.delete(key);
+  if (words.isSent && location.pathname === words.action) refused.add(key);
+  else if (words.isSent && isNewVisit) kept.delete(key);
   words.isSent = false;
   save();
 }
+const dropping = document.querySelector("[data-drops-words]");
+dropping?.addEventListener("click", () => dropping.closest("form")?.reset());
 // The user may type before the scripts have loaded.
 for (const field of fieldsIn(document))
   if (field.value !== field.defaultValue && !kept.has(keyOf(field))) keepWords(field);
