@@ -20,6 +20,9 @@ from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import CIRCLE
 from pkn_protocol.control.mailboxes import (
     ADMIN_COULD_HIDE,
+    END_MAILBOX,
+    MAILBOX,
+    STOP_MAILBOX,
     USE_MAILBOX,
     Mailbox,
     MailboxPlace,
@@ -64,6 +67,26 @@ def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
         return app.result(Mailbox, reply)
 
     return confirming(send, yes=request.yes, question="Use this place anyway?")
+
+
+def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
+    """Stop or end a mailbox. Name what waits there: on a terminal before, and to a script after."""
+
+    def warn(mailbox: Mailbox) -> bool:
+        fate = (
+            "requests end with the mailbox, and work is lost with its files"
+            if for_all
+            else "only the mailbox has that, so this computer forgets it"
+        )
+        if mailbox.undecided:
+            app.warn(f"you have not decided on {', '.join(mailbox.undecided)}; {fate}")
+        return bool(mailbox.undecided)
+
+    if not yes and can_ask() and (warn(app.client.call(MAILBOX.of(team))) or for_all):
+        question = "All members then need connections again. End it?" if for_all else "Stop anyway?"
+        confirm(question, otherwise="nothing was changed")
+    warn(stopped := app.answer((END_MAILBOX if for_all else STOP_MAILBOX).of(team)))
+    return stopped
 
 
 def offer_mailbox(app: App, team: str, hint: str) -> None:

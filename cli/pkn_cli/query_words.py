@@ -24,7 +24,9 @@ def check_words(app: App, words: Sequence[str]) -> None:
         raise _no_such_option(unknown)
     if (taken := _exclusion_like_an_option(words)) is not None:
         word, option = taken
-        app.note(f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}?")
+        app.note(
+            f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}? A command goes in quotes."
+        )
 
 
 def _no_such_option(typed: str) -> click.NoSuchOption:
@@ -38,7 +40,7 @@ def _no_such_option(typed: str) -> click.NoSuchOption:
         raise click.UsageError(f"the option {name} must come before --", context)
     message = f"No such option '{name}'. To search for a command, put it in quotes or behind --."
     return click.NoSuchOption(
-        name, message, possibilities=difflib.get_close_matches(name, known), ctx=context
+        name, message, possibilities=difflib.get_close_matches(name, known, cutoff=0.75), ctx=context
     )
 
 

@@ -11,7 +11,7 @@ from pkn_cli.client import read
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
-from pkn_cli.output.deliveries import note_deletions
+from pkn_cli.output.deliveries import note_deletions, with_deliveries
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
@@ -56,12 +56,13 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
     with StatusLine("publishing", enabled=not app.json):
         reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks, others=others))
     if circle is None:
-        print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))
+        shown = with_deliveries(app, reply["published"] | {"plan": reply["plan"]})
+        print_published(app, app.result(Published, shown))
         note_deletions(app)
         return
     done = read(ReadersChanged, reply)
     if app.json:
-        app.print_json(reply)
+        app.print_json(with_deliveries(app, reply))
     else:
         for published in done.moved:
             print_published(app, published)

@@ -16,6 +16,16 @@ def test_a_servers_user_is_asked_for(daemon, on_terminal):
     assert daemon.asked[-1].body == {"place": {"address": "s3://team", "user": "ada", "password": "hunter2"}}
 
 
+def test_undecided_work_is_named_before_a_stop_and_to_a_script_after(daemon, on_terminal):
+    for method in ("GET", "DELETE"):
+        daemon.on(method, "/v1/circles/aero/mailbox", Mailbox("aero", "Drive", undecided=("Bea's work",)))
+    for flag in ("--off", "--end"):
+        status, shown = on_terminal("team", "mailbox", "aero", flag, typed="n\n")
+        assert status == 1 and "Bea's work" in shown and daemon.asked[-1].method == "GET"
+    status, shown = on_terminal("team", "mailbox", "aero", "--off", "--yes")
+    assert status == 0 and "Bea's work" in shown
+
+
 def test_the_warning_comes_before_an_admin_is_removed(daemon, on_terminal):
     founder = CircleMember(BEA, "Bea", admin=True)
     daemon.on(

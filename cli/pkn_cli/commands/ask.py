@@ -98,5 +98,5 @@ def _name_experts(app: App, question: str, audience: str) -> None:
         more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
         app.note(
             f"may know the answer: {', '.join(names)}{more}; "
-            "it is news for those who trust you, or a person who vouches for you"
+            "they see your question in their news if they trust you, or trust somebody who vouches for you"
         )

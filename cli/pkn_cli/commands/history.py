@@ -9,7 +9,7 @@ from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, moment, size
-from pkn_cli.output.deliveries import note_deletions
+from pkn_cli.output.deliveries import note_deletions, with_deliveries
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
@@ -110,7 +110,7 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
             app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
-        dropped = app.answer(DROP_HISTORY.of(item))
+        dropped = app.result(DROP_HISTORY.reply, with_deliveries(app, app.client.json(DROP_HISTORY.of(item))))
     app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
     note_deletions(app)
     for warning in dropped.warnings:

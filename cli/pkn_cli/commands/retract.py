@@ -16,7 +16,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item
 from pkn_cli.output.amounts import count
-from pkn_cli.output.deliveries import note_deletions
+from pkn_cli.output.deliveries import note_deletions, with_deliveries
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -166,9 +166,10 @@ def retract(
         request = _confirmed(app, request, is_one=is_one)
     if is_one and not request.anyway:
         how = RetractOptions(request.archive, trash, request.others)
-        _print_one(app, app.answer(RETRACT.of(request.items[0]), how), erase=erase, was_asked=was_asked)
+        reply = with_deliveries(app, app.client.json(RETRACT.of(request.items[0]), how))
+        _print_one(app, app.result(Retracted, reply), erase=erase, was_asked=was_asked)
     else:
-        done = app.result(RetractSummary, retract_items(app, request))
+        done = app.result(RetractSummary, with_deliveries(app, retract_items(app, request)))
         _print_several(app, done, erase=erase, was_asked=was_asked)
     note_deletions(app)
 

@@ -10,9 +10,10 @@ from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.mailboxes import confirm_removal, note_guests, place_of, print_mailbox, use_mailbox
+from pkn_cli.mailboxes import confirm_removal, note_guests, place_of, print_mailbox, stop_mailbox, use_mailbox
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
+from pkn_cli.output.deliveries import with_deliveries
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.published import old_versions_note
@@ -39,14 +40,7 @@ from pkn_protocol.control.circles import (
     CircleMember,
     CircleRequest,
 )
-from pkn_protocol.control.mailboxes import (
-    DECIDE_GUEST,
-    END_MAILBOX,
-    MAILBOX,
-    STOP_MAILBOX,
-    GuestDecision,
-    MailboxRequest,
-)
+from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_system import system
 
@@ -195,15 +189,11 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     """
     if not yes and can_ask():
         confirm_removal(app, name, people)
-    _changed(
-        app,
-        confirming(
-            lambda sure: app.answer(
-                REMOVE_FROM_CIRCLE.of(name), CircleRequest(people, yes=sure, strict=strict)
-            ),
-            yes=yes,
-        ),
+    route = REMOVE_FROM_CIRCLE.of(name)
+    reply = confirming(
+        lambda sure: app.client.json(route, CircleRequest(people, yes=sure, strict=strict)), yes=yes
     )
+    _changed(app, app.result(Circle, with_deliveries(app, reply)))
 
 
 @team.command("admin", prints="the team's name and its people.", examples=["pkn team admin aero Bruno"])
@@ -303,12 +293,13 @@ def mailbox(
             app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint, yes))
         )
     elif end:
-        if not yes and can_ask():
-            confirm("All members then need connections again. End it?", otherwise="nothing was changed")
-        app.say(f"You have ended the mailbox of {harmless(app.answer(END_MAILBOX.of(name)).circle)}")
+        ended = stop_mailbox(app, name, for_all=True, yes=yes)
+        app.say(f"You have ended the mailbox of {harmless(ended.circle)}")
         app.note("its files stay; delete the folder pkn-mailbox when all members have been on")
     else:
-        print_mailbox(app, app.answer((STOP_MAILBOX if off else MAILBOX).of(name)))
+        print_mailbox(
+            app, stop_mailbox(app, name, for_all=False, yes=yes) if off else app.answer(MAILBOX.of(name))
+        )
 
 
 @team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.deliveries import DELIVER, MAILBOX, STAGE_WORDS, Undelivered, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 
@@ -26,11 +28,21 @@ def note_written(app: App, written: Undelivered | None) -> None:
 
 def note_deletions(app: App) -> None:
     """Say where the user's deletions are, unless a connected reader is about to fetch them."""
-    try:
-        groups = () if app.json else app.client.call(DELIVER).undelivered
-    except Failure as failure:
-        if failure.code == ErrorCode.NO_SUCH_ROUTE:  # An earlier daemon does not know.
-            return
-        raise
-    waiting = [one for one in groups if one.deletions and not one.online]
+    waiting = [] if app.json else [one for one in _waiting(app) if one.deletions]
     note_undelivered(app, waiting, "readers keep their copies until they hear of it, so keep pkn running")
+
+
+def with_deliveries(app: App, reply: Any) -> Any:
+    """For `--json`, add the deletions and removals that no other person has to a reply."""
+    waiting = [one for one in _waiting(app) if one.deletions or one.member_changes] if app.json else []
+    return reply | {"undelivered_changes": list(map(to_json, waiting))} if waiting else reply
+
+
+def _waiting(app: App) -> list[Undelivered]:
+    try:
+        return [one for one in app.client.call(DELIVER).undelivered if not one.online]
+    except Failure as failure:
+        # The act is done, so it must not look failed. An earlier daemon does not know the route.
+        if failure.code != ErrorCode.NO_SUCH_ROUTE:
+            app.note(f"pkn: cannot tell whether this has left your computer: {failure.message}")
+        return []

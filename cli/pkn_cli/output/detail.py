@@ -203,8 +203,7 @@ def _whereabouts(item: ItemDetail) -> str:
     if item.have_payload:
         return "on this machine"
     held = count(len(item.sources), "peer") if item.sources else "no known peer"
-    absent = "; no online peer has it" if item.text_state is TextState.UNREACHABLE else ""
-    return f"not on this machine, held by {held}{absent}"
+    return f"not on this machine, held by {held}"
 
 
 def _rating(item: ItemDetail, every: bool) -> str:

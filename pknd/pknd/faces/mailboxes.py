@@ -95,6 +95,7 @@ class MailboxDesk:
             unreadable=state.unreadable,
             held_back=state.held_back,
             guests=state.guests,
+            undecided=state.undecided,
         )
 
 

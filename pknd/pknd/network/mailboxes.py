@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection
+from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -29,7 +30,7 @@ class Mailboxes:
 
     async def load(self) -> None:
         if saved := await self._around.env.store.read(saved_mailboxes):
-            (await self._loaded()).load(saved)
+            await (await self._loaded()).load(saved)
 
     async def run(self) -> None:
         if self._service:
@@ -70,7 +71,7 @@ class Mailboxes:
         await (await self._loaded()).decide(team, decision)
 
     def troubles(self) -> list[str]:
-        """Name the mailboxes of the user's teams through which nothing travels now."""
+        """Name the mailboxes of the user's teams through which work may not travel now."""
         view = self._around.people.view
         return [
             f"the mailbox of {circle_label(view, box.team)} {box.trouble}"
@@ -83,6 +84,8 @@ class Mailboxes:
         boxes = self._service.named if self._service else []
         if (box := next((one for one in boxes if one.carries(audience)), None)) is None:
             return TEAMS_ONLY if boxes and audience not in self._around.people.view.circles else None
+        if box.unreadable and not (box.saved.left_at or box.saved.problem or box.found.halted_by):
+            return "the mailbox has files that cannot be read"
         if box.trouble:
             # Phones show this too, and get no paths.
             return "the mailbox has moved" if box.saved.left_at else "the mailbox does not work now"
@@ -94,7 +97,10 @@ class Mailboxes:
         if self._service and (box := self._service.find(team)):
             return await self._service.state(box)
         view = self._around.people.view
-        return unused_state(view, find_circle(view, team))
+        state = unused_state(view, find_circle(view, team))
+        if self._service and (ended := self._service.find_ended(team)):
+            return replace(state, undecided=(await self._service.state(ended)).undecided)
+        return state
 
     async def states(self) -> list[MailboxState]:
         """List the mailboxes in use, then those of the user's teams that have no place here."""

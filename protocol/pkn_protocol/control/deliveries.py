@@ -52,6 +52,7 @@ class LastHeard:
 def undelivered_words(group: Undelivered) -> str:
     """Word a group for all faces: "2 pages and 1 comment for aero: on this computer only"."""
     text, readers = ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
+    readers = "the public" if readers == "public" else readers
     numbers = {text: group.pages, "file": group.files, "comment": group.comments}
     numbers |= {"deletion": group.deletions, "membership change": group.member_changes}
     *first, last = [count(number, thing) for thing, number in numbers.items() if number] or ["writing"]

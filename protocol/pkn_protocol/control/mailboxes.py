@@ -85,6 +85,8 @@ class Mailbox:
     held_back: tuple[str, ...] = ()
     """A sentence on each of the user's items that is too large; 20 at most."""
     guests: tuple[LateGuest, ...] = ()
+    undecided: tuple[str, ...] = ()
+    """The work and requests that wait there for the user's decision, also in the reply to a stop or end."""
 
 
 MAILBOX = Route("GET /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Show a circle's mailbox")

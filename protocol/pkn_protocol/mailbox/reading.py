@@ -187,6 +187,15 @@ def locked_packs(shelf: Shelf) -> list[File]:
     ]
 
 
+def dropped_packs(shelf: Shelf) -> list[File]:
+    """List the packs of removed devices with records that are not held. Nobody may accept those."""
+    return [
+        one
+        for one in shelf.packs
+        if shelf.here.is_removed(one.cover.author, one.cover.device) and not shelf.has_taken(one)
+    ]
+
+
 def parts_to_fetch(shelf: Shelf) -> list[Cid]:
     """List the records whose missing payload lies whole in the mailbox."""
     here, entries = shelf.here, shelf.entries

@@ -69,6 +69,30 @@ def test_commands_name_what_no_colleague_has(apart):
     assert waiting(anna) == []
 
 
+@pytest.mark.slow
+def test_json_names_the_deletions_that_have_not_left(apart):
+    anna, _, page = apart
+    tail = anna.publish("# Tail", "--to", "aero")
+    for number, command in enumerate((("retract", tail), ("edit", page, "--to", "private")), 1):
+        [group] = anna.pkn(*command, "--yes")["undelivered_changes"]
+        assert (group["stage"], group["deletions"]) == ("local", number)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("chromium")
+def test_a_public_retraction_waits_for_a_receipt(apart, chromium):
+    anna, bruno, _ = apart
+    first, second = (anna.publish(text, "--to", "public") for text in ("# Tail", "# Nose"))
+    assert waiting(anna) == []
+    assert "1 deletion for the public: on this computer only" in anna.run("retract", first, "--yes").stderr
+    assert anna.pkn("retract", second, "--yes")["undelivered_changes"] == waiting(anna)
+    with closing(Visit(chromium, anna)) as visit:
+        expect(visit.page.locator("main")).to_contain_text("2 deletions for the public")
+    bruno.start().connect(anna)
+    settle()
+    assert waiting(anna) == []
+
+
 async def test_a_file_waits_until_a_friend_has_fetched_it(tmp_path):
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     (film := tmp_path / "film.bin").write_bytes(random.Random(1).randbytes(1_200_000))

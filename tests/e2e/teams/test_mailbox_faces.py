@@ -198,7 +198,7 @@ def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, dri
         for one in (anna, bruno, chiara):
             one.control.use_mailbox("aero", str(drive))
     bruno.stop()
-    anna.pkn("team", "remove", "aero", "Chiara")
+    assert anna.pkn("team", "remove", "aero", "Chiara")["undelivered_changes"][0]["member_changes"] == 1
     settle(ROUND_SECONDS)
     with closing(Visit(chromium, anna)) as visit:
         open_mailbox(page := visit.page)
@@ -238,6 +238,10 @@ def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, dri
     assert anna.titles("tail") == ["Tail"] and anna.control.mailbox("aero").followed == ("Bruno",)
     assert not anna.titles("handover") and "Handover" in anna.run("team", "show", "aero").stdout
     with closing(Visit(chromium, anna)) as visit:
+        open_mailbox(visit.page)
+        visit.page.get_by_role("button", name="Stop on this computer").click()
+        expect(visit.page.get_by_role("dialog")).to_contain_text("Handover")
+        visit.page.get_by_role("button", name="Cancel").click()
         visit.page.get_by_role("link", name="People", exact=True).click()
         visit.page.locator("form[action$=accept] button").click()
         expect(visit.page.locator("form[action$=accept]")).to_have_count(0)

@@ -21,7 +21,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records import deliveries
-from pknd.storage.store.records.deliveries import Holding, Stage, Waiting
+from pknd.storage.store.records.deliveries import PUBLIC, Holding, Stage, Waiting
 from pknd.storage.store.rows import parts
 
 _GATHER_SECONDS = 0.3
@@ -98,20 +98,24 @@ class Receipts:
         """Ask for the receipts that a peer could give, and return their number."""
         view, peer = self._people.view, connection.peer.author
 
-        def listed(db: sqlite3.Connection) -> list[Waiting]:
+        def listed(db: sqlite3.Connection) -> tuple[list[Waiting], list[Waiting]]:
             audiences = deliveries.waiting_audiences(db)
             shared = [one for one in audiences if peer == view.me or peer in recipients(view, one)]
-            return deliveries.waiting_for(db, shared) if shared else []
+            public = deliveries.waiting_in_public(db) if PUBLIC in shared else []
+            return deliveries.waiting_for(db, shared) if shared else [], public
 
-        waiting = await self._store.read(listed) if peer in view.neighbours else []
+        waiting, public = await self._store.read(listed) if peer in view.neighbours else ([], [])
         try:
             for part in parts(waiting, m.MOST_HAVE):
                 await self._note(part, await self._receipts(connection, part), is_own=peer == view.me)
+            # `arrived` is for sealed records only.
+            for part in parts(public, m.MOST_HAVE):
+                await self._note(part, await self._probe(connection, part), is_own=peer == view.me)
         except (ConnectionClosed, TimeoutError):
             pass  # The next round asks again.
         except DiskFull as error:
             log.failure("receipts.not_noted", error)
-        return len(waiting)
+        return len(waiting) + len(public)
 
     async def _note(self, asked: Sequence[Waiting], receipts: bytes, *, is_own: bool) -> None:
         delivered, copied = [], []
@@ -151,4 +155,4 @@ class Receipts:
 
 def recipients(view: PeopleView, audience: str) -> frozenset[AuthorId]:
     """Return the people whose receipt counts."""
-    return view.readers(audience) - view.blocked
+    return (view.neighbours - {view.me} if audience == PUBLIC else view.readers(audience)) - view.blocked

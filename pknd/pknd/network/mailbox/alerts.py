@@ -13,17 +13,22 @@ from pkn_protocol.mailbox.moving import has_notice
 from pkn_protocol.mailbox.writing import KEPT_MS
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.box import MOST_SHOWN, Mailbox
+from pknd.network.mailbox.findings import Findings
 from pknd.network.mailbox.places.place import Failure
 from pknd.network.mailbox.state import MailboxState
 from pknd.social.trust.view import PeopleView
 
 SILENT_MS = 3 * DAY_MS
 """Longer than a weekend."""
+_TOLD_MS = 7 * DAY_MS
+"""An alert about a loss ends by itself, since no act of the user can end it."""
 _OFFLINE_MS = HOUR_MS
 """A laptop without a network is no fault of the mailbox."""
 
 
-def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int) -> Iterator[Alert]:
+def mailbox_alerts(
+    box: Mailbox, state: MailboxState, view: PeopleView, now: int, *, has_work: bool
+) -> Iterator[Alert]:
     """Yield at most one alert about the storage, and those about people and large items."""
     if box.team and state.circle not in view.circles and not box.saved.invitation:
         return  # A former member is meant to lose the storage.
@@ -39,9 +44,23 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
     if team and view.me in team.admins and (names := ", ".join(_turned_away(box, team, now))):
         text = f"{names} asked to join {state.name}, by a link that ended when a member left or was removed"
         yield Alert("mailbox-refused", text, "send a new link if they are welcome")
-    if box.locked_by:
-        text = f"{view.listed(box.locked_by)} left work in {mailbox} under a key that this computer lacks"
-        yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
+    yield from _leftovers(box.found, mailbox, view, now)
+    fails = saved.problem and (
+        saved.failure != Failure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_MS
+    )
+    is_unseen = not box.found.is_read_since_move and now - saved.left_at < _TOLD_MS
+    if (
+        saved.left_at
+        and fails
+        and (has_work or is_unseen)
+        and any(view.me in one.admins for one in box.teams)
+    ):
+        yield Alert(
+            "mailbox-old-place-lost",
+            f"the old place of {mailbox} {'has' if has_work else 'may have'} unread work, "
+            f"but {saved.problem}",
+            "bring that place back, or ask former members for their last pages",
+        )
     if team and team.mailbox_move and view.me in team.admins:
         age = now - team.log[team.mailbox_move].time
         if state.not_followed and age < KEPT_MS:
@@ -55,7 +74,7 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
     if state.held_back:
         more = ", like others" if state.held_back[1:] else ""
         yield Alert("mailbox-too-large", f"{state.held_back[0]}{more}, and needs a connection", details)
-    if saved.problem and (saved.failure != Failure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_MS):
+    if fails:
         yield Alert(
             "mailbox-failing",
             f"{mailbox} {box.trouble}",
@@ -67,6 +86,13 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
             f"{view.name(state.halted_by[0])[0]}'s computer does not count this one as a member,"
             f" so no page goes into {mailbox}",
             "ask an admin whether you were removed; a new computer is counted once theirs has been on",
+        )
+    elif state.unreadable and not saved.problem:
+        yield Alert(
+            "mailbox-damaged",
+            f"{mailbox} {box.trouble}",
+            "pages may be missing until a member posts them again; "
+            "restore or delete a file that stays for days",
         )
     elif (
         silence >= SILENT_MS
@@ -91,6 +117,23 @@ def mailbox_alerts(box: Mailbox, state: MailboxState, view: PeopleView, now: int
             "mailbox-removal-pending",
             f"your removal of {people} is pending: no other member of {state.name} has confirmed it",
         )
+
+
+def _leftovers(found: Findings, mailbox: str, view: PeopleView, now: int) -> Iterator[Alert]:
+    """Yield the alerts about the packs of former members and removed devices."""
+    if people := found.locked_by - view.blocked:
+        text = f"{view.listed(people)} left work in {mailbox} under a key that this computer lacks"
+        yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
+    if people := found.erased_with:
+        text = f"erased text is still in {mailbox}, in a file with unread work of {view.listed(people)}"
+        yield Alert("mailbox-keeps-erased", text, "accept that work, or both go 30 days after they left")
+    if people := {one for one, since in found.vanished.values() if now - since < _TOLD_MS} - view.blocked:
+        text = f"work of {view.listed(people)} was deleted from {mailbox} before an admin accepted it"
+        yield Alert("mailbox-work-vanished", text, "if you want it, restore the files or ask them for it")
+    if people := {one for one, since in found.dropped.items() if now - since < _TOLD_MS} - view.blocked:
+        whose = "yours" if people == {view.me} else view.listed(people)
+        text = f"a removed computer of {whose} left changes in {mailbox}, which do not count"
+        yield Alert("mailbox-dropped", text, "its owner has to publish missing pages again")
 
 
 def _turned_away(box: Mailbox, team: Team, now: int) -> list[str]:

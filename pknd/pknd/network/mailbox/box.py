@@ -9,6 +9,8 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.amounts import count
+from pkn_protocol.control.circle_work import Contribution
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.control.status import LogLevel
@@ -22,17 +24,19 @@ from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import read_entries
+from pknd.network.mailbox.findings import Findings, read_findings, save_findings
 from pknd.network.mailbox.large_files import fetch_parts, sealed_in
 from pknd.network.mailbox.letters import LetterReader, Opened
-from pknd.network.mailbox.places.addresses import open_place
-from pknd.network.mailbox.places.place import Failure, Place, PlaceError
+from pknd.network.mailbox.places.addresses import open_place, server_of
+from pknd.network.mailbox.places.place import Failure, Place, PlaceError, denied
 from pknd.network.mailbox.rounds import Rounds
 from pknd.network.mailbox.seats import find_team, knock, take_part
 from pknd.network.mailbox.standpoints import carried_teams, read_stamp
 from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
 from pknd.network.mailbox.storage import Storage
 from pknd.social.circles.confirmations import pending_removals
-from pknd.storage.keys.logins import read_login
+from pknd.social.circles.work_report import unread_work
+from pknd.storage.keys.logins import Login, keep_login, read_login
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
 from pknd.storage.store.records.lookup import Held
@@ -53,9 +57,19 @@ MOST_SHOWN = 20
 class Mailbox:
     """A mailbox whose `saved.number` is 0 is on trial, and leaves no note in the store."""
 
-    def __init__(self, around: Surroundings, saved: SavedMailbox, place: Place | None = None) -> None:
+    def __init__(
+        self,
+        around: Surroundings,
+        saved: SavedMailbox,
+        boxes: Collection[Mailbox],
+        place: Place | None = None,
+    ) -> None:
         self._around, self._env, self._place = around, around.env, place
-        self.saved = saved
+        self.saved, self._boxes = saved, boxes
+        self.found, self._stored = Findings(), Findings()
+        self.server = server_of(saved.address)
+        self.login: Login | None = None
+        self._listing = asyncio.Lock()
         self.waits_until = 0
         self._last_round: int | None = None
         self._opened: tuple[Storage, Rounds] | None = None
@@ -84,13 +98,12 @@ class Mailbox:
 
     @property
     def guests(self) -> dict[AuthorId, LateGuest]:
-        found, blocked = self._opened[1].guests if self._opened else {}, self._around.people.view.blocked
+        found, blocked = self.found.guests, self._around.people.view.blocked
         return {person: one for person, one in found.items() if person not in blocked}
 
     @property
-    def locked_by(self) -> set[AuthorId]:
-        """The former members whose packs this admin cannot open."""
-        return self._opened[1].locked_by - self._around.people.view.blocked if self._opened else set()
+    def unreadable(self) -> list[Entry]:
+        return self._opened[0].unreadable() if self._opened else []
 
     @property
     def is_left(self) -> bool:
@@ -102,23 +115,64 @@ class Mailbox:
 
     @property
     def trouble(self) -> str | None:
-        """The reason for which nothing travels through this place now."""
+        """The reason for which work may not travel through this place now."""
         if self.saved.left_at:
             return "has moved, and this computer needs its new place"
         if self.saved.problem:
             return f"does not work: {self.saved.problem}"
-        return (
-            "does not count this computer as a member" if self._opened and self._opened[1].halted_by else None
-        )
+        if self.found.halted_by:
+            return "does not count this computer as a member"
+        if files := self.unreadable:
+            return f"has {count(len(files), 'file')} that cannot be read, such as {files[0].name}"
+        return None
+
+    @property
+    def _account(self) -> list[Mailbox]:
+        """The places that send the same password to the same server. One on trial stands alone."""
+        same = [one for one in self._boxes if (one.server, one.login) == (self.server, self.login)]
+        return same if self in same else [self]
 
     @property
     def _is_locked_out(self) -> bool:
-        saved = self.saved
-        waits = saved.left_at or is_within(saved.refused_at, _REFUSED_MS, self._env.now())
-        return saved.refusals >= _MOST_REFUSALS and bool(waits)
+        saved, now = self.saved, self._env.now()
+        doubted = [one.saved for one in self._account if not one.found.is_login_good]
+        shared = doubted if saved in doubted else [saved]
+        # The places take turns, since the server may refuse one folder only.
+        trying = [one for one in shared if not one.left_at and one.failure in ("", Failure.LOGIN)]
+        if any(one.refusals < saved.refusals for one in trying) and is_within(
+            saved.refused_at, 2 * _REFUSED_MS, now
+        ):
+            return True
+        waits = (saved.left_at and saved.refusals) or any(
+            is_within(one.refused_at, _REFUSED_MS, now) for one in shared
+        )
+        return sum(one.refusals for one in shared) >= _MOST_REFUSALS and bool(waits)
+
+    async def recall(self) -> None:
+        """Read the stored findings and the login, before any mailbox has a round."""
+        self._stored = await self._env.store.read(partial(read_findings, mailbox=self.saved.number))
+        self.found = replace(self._stored)
+        with suppress(DomainError):  # The first round reports it.
+            self.login = await asyncio.to_thread(read_login, self._around.keys_folder, self.saved.address)
+
+    async def renew(self, login: Login) -> None:
+        """Go on with a password that the server has just taken for another place."""
+        async with self._lock:
+            await asyncio.to_thread(keep_login, self._around.keys_folder, self.saved.address, login)
+            if self._place:
+                await self._place.close()
+            self.login, self._place, self._opened = login, None, None
+            await self._change(replace(self.saved, refusals=0))
+        self.hurry()
+
+    async def unread_work(self) -> list[Contribution]:
+        view, teams, number = self._around.people.view, self.teams, self.saved.number
+        return await self._env.store.read(
+            lambda db: [one for team in teams for one in unread_work(db, view, team.id, number)]
+        )
 
     def held_back(self, circle: str) -> dict[Cid, str]:
-        return self._opened[1].held_back.get(circle, {}) if self._opened else {}
+        return self.found.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
         return any(one.id == circle for one in self.teams)
@@ -139,7 +193,9 @@ class Mailbox:
             stamp = await self._stamp()
             try:
                 async with self._lock:
-                    if not await self._try_round(stamp):
+                    if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_MS:
+                        return
+                    if not (await self._try_round(stamp) or await self._outlasts_end()):
                         return
             finally:
                 this_round.set()
@@ -179,10 +235,11 @@ class Mailbox:
     async def fetch(self, held: Held) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
         try:
-            if self._opened and not self.saved.refusals:
+            if self._opened and not (self.saved.refusals or self._is_locked_out):
                 return await fetch_parts(self._env, self._opened[0], held)
         except PlaceError as error:
             if error.kind is Failure.LOGIN:
+                await self._count_refusal()
                 await self._note_health(error)
         return False
 
@@ -218,12 +275,13 @@ class Mailbox:
             waits_until=self.waits_until or None,
             pending_removals=tuple(sorted(pending)),
             removal_vanished=bool(saved.removal_vanished and pending),
+            halted_by=tuple(sorted(self.found.halted_by)),
+            last_receipt=self.found.last_receipt,
         )
         if self._opened is None:
             return state
-        storage, rounds = self._opened
+        storage, _ = self._opened
         sizes = [one.size for one in storage.entries if not one.missing_since]
-        halted_by = tuple(sorted(rounds.halted_by))
         if (team := self.team) and team.mailbox_move:
             others, there = team.people - {view.me}, followers(team, storage.entries)
             state = replace(state, followed=tuple(others & there), not_followed=tuple(others - there))
@@ -231,8 +289,6 @@ class Mailbox:
             state,
             files=len(sizes),
             bytes=sum(sizes),
-            halted_by=halted_by,
-            last_receipt=rounds.last_receipt,
             unreadable=len(storage.unreadable()),
             held_back=await self._env.store.read(self._name_held_back),
         )
@@ -257,15 +313,17 @@ class Mailbox:
             if env.monotonic() >= until or await self._stamp() != stamp:
                 return
 
+    async def _outlasts_end(self) -> bool:
+        """Go on reading an ended mailbox while work waits there. The admin who ended it may not see that."""
+        waits = bool(await self.unread_work())
+        if waits and not self.saved.is_replaced:
+            await self.retire()
+        return waits
+
     async def _try_round(self, stamp: object) -> bool:
-        if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_MS:
-            return False
         problem: DomainError | None
         try:
             storage, _ = await self._open()
-            if self._is_locked_out:
-                await self._note_move()
-                return not (self.team and self.team.mailbox == "")
             try:
                 goes_on = await self._round(stamp)
             finally:
@@ -280,6 +338,9 @@ class Mailbox:
                 DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log"),
                 True,
             )
+        if (found := replace(self.found)) != self._stored:
+            await self._env.store.write(partial(save_findings, mailbox=self.saved.number, found=found))
+            self._stored = found
         await self._note_health(problem)
         await self._note_move()
         return goes_on
@@ -292,8 +353,6 @@ class Mailbox:
         if not saved.problem:
             log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
         kind = problem.kind.value if isinstance(problem, PlaceError) else ""
-        if kind == Failure.LOGIN:
-            saved = replace(saved, refusals=saved.refusals + 1, refused_at=now)
         since = min(saved.failing_since or now, now)
         await self._change(
             replace(
@@ -344,11 +403,28 @@ class Mailbox:
             self._planned = stamp, began
         return True
 
+    async def _log_in(self, storage: Storage) -> list[Entry]:
+        """List the place, which alone judges a password: a server may refuse an upload in the same words."""
+        async with self._account[0]._listing:
+            if self._is_locked_out:
+                raise denied(self.saved.address, is_login=True)
+            try:
+                lost = await storage.relist()
+            except PlaceError as error:
+                if error.kind is Failure.LOGIN:
+                    await self._count_refusal()
+                raise
+            await self._change(replace(self.saved, refusals=0))
+            for one in self._account:
+                one.found.is_login_good = bool(one.saved.refusals)
+        return lost
+
+    async def _count_refusal(self) -> None:
+        await self._change(replace(self.saved, refusals=self.saved.refusals + 1, refused_at=self._env.now()))
+
     async def _list(self) -> None:
         storage, _ = await self._open()
-        lost = await storage.relist()
-        # The password is right. A server may refuse an upload in the same words.
-        await self._change(replace(self.saved, refusals=0))
+        lost = await self._log_in(storage)
         if lost or self.saved.removal_vanished:
             pending, device = await self._pending(), self._env.keys.device
             has_vanished = any(
@@ -402,7 +478,7 @@ class Mailbox:
             entries = await env.store.read(lambda db: read_entries(db, saved.number))
             record = await env.store.read(lambda db: device_block(db, env.keys.device))
             storage = Storage(env, self._place, Catalogue(entries), record or b"")
-            self._opened = storage, Rounds(self._around, storage)
+            self._opened = storage, Rounds(self._around, storage, self.found)
         return self._opened
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.mailbox.files import Kind
 from pkn_protocol.mailbox.reading import (
     cover_secrets,
+    dropped_packs,
     locked_packs,
     packs_to_retry,
     parts_to_fetch,
@@ -18,11 +18,13 @@ from pkn_protocol.mailbox.reading import (
 )
 from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
 from pkn_protocol.mailbox.shelf import Shelf, Standpoint
-from pkn_protocol.mailbox.writing import Posting, Turn, mark_void, plan_deletions, plan_posting
+from pkn_protocol.mailbox.writing import KEPT_MS, Posting, Turn, mark_void, plan_deletions, plan_posting
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.teams.team import Team
 from pknd.base.version import AGENT
 from pknd.network.mailbox.evidence import note_deliveries, note_members
+from pknd.network.mailbox.findings import Findings
 from pknd.network.mailbox.large_files import post_parts, sealed_in
 from pknd.network.mailbox.letters import write_letters
 from pknd.network.mailbox.packs import Packs, Unread
@@ -43,21 +45,17 @@ _MOST_UNREAD = 1000
 
 
 class Rounds:
-    def __init__(self, around: Surroundings, storage: Storage) -> None:
+    def __init__(self, around: Surroundings, storage: Storage, found: Findings) -> None:
+        self._found = found
         self._around, self._env, self._storage = around, around.env, storage
         self._unreadable: set[Cid] = set()
         self.turn = Turn()
         self.again_at: int | None = None
         """The time at which work is due that the last round has left."""
-        self.halted_by: frozenset[AuthorId] = frozenset()
-        self.last_receipt: int | None = None
         self._limit = UploadLimit()
         self._unread: dict[str, dict[Cid, Unread]] = {}
         self._accepted: set[Cid] = set()
         """The store may refuse an accepted record, which then needs no further decision."""
-        self.held_back: dict[str, dict[Cid, str]] = {}
-        self.locked_by: set[AuthorId] = set()
-        self.guests: dict[AuthorId, LateGuest] = {}
 
     async def run(self, teams: Sequence[Team], number: int, *, began: int, is_left: bool) -> None:
         """Read all before anything is written: a full storage must still deliver."""
@@ -69,17 +67,16 @@ class Rounds:
         views = self._env.store.changes.count(Topic.PEOPLE)
         heres = [await self._read(team, packs, is_left=is_left) for team in teams]
         shelves = list(map(self._shelf, heres))
-        self.halted_by = frozenset[AuthorId]().union(
+        self._found.halted_by = set[AuthorId]().union(
             *(one.halted_by for one in shelves if one.here.is_member)
         )
-        self.last_receipt = max(last_heard(witnesses(shelves[0])).values(), default=None)
+        self._found.last_receipt = max(last_heard(witnesses(shelves[0])).values(), default=None)
         await self._around.changes.keep_up()
         if views != self._env.store.changes.count(Topic.PEOPLE):
             heres = [await self._standpoint(team) for team in teams]
         await self._note_unread(heres, packs, number)
-        managed = (one for one in shelves if one.here.me in one.here.team.admins)
-        self.locked_by = {pack.cover.author for one in managed for pack in locked_packs(one)}
-        self.guests = late_guests(self._shelf(heres[0]))
+        self._note_leftovers(list(map(self._shelf, heres)))
+        self._found.is_read_since_move |= is_left and not storage.problem()
         if heres[0].team.mailbox_move != teams[0].mailbox_move:
             self.again_at = self._env.now()  # The place must be judged again.
         elif is_left or not teams[0].mailbox:
@@ -100,7 +97,37 @@ class Rounds:
         await answer_requests(
             self._around, self._storage, self._shelf(await self._standpoint(team)), {guest: admits}
         )
-        self.guests.pop(guest, None)
+        self._found.guests = {person: one for person, one in self._found.guests.items() if person != guest}
+
+    def _note_leftovers(self, shelves: Sequence[Shelf]) -> None:
+        found, me = self._found, self._env.keys.author
+        managed = [one for one in shelves if me in one.here.team.admins]
+        found.guests = late_guests(shelves[0])
+        found.locked_by = {pack.cover.author for one in managed for pack in locked_packs(one)}
+        found.erased_with = {
+            pack.cover.author
+            for one in managed
+            for pack in unread_packs(one)
+            if any(cid not in one.here.held for cid in pack.entry.contents.erased)
+        }
+        dropped = sorted(
+            (pack.entry.void_since, pack.cover.author)
+            for one in shelves
+            for pack in dropped_packs(one)
+            if one in managed or pack.cover.author == me
+        )
+        found.dropped = {person: since for since, person in dropped}
+
+    def _note_vanished(self, heres: Sequence[Standpoint], waited: Mapping[Cid, AuthorId]) -> None:
+        now = self._env.now()
+        gone = self._found.vanished | {cid: (author, now) for cid, author in waited.items()}
+        listed = (one.contents for one in self._storage.entries if gone and not one.missing_since)
+        known = {cid for one in listed for cid in (*one.records, *one.gone)}
+        self._found.vanished = {
+            cid: (author, since)
+            for cid, (author, since) in gone.items()
+            if now - since < KEPT_MS and cid not in known and not any(cid in one.held for one in heres)
+        }
 
     async def _note_unread(self, heres: Sequence[Standpoint], packs: Packs, number: int) -> None:
         """Tell the store which work of former members waits here for the user's decision."""
@@ -120,6 +147,8 @@ class Rounds:
                 waiting |= {cid: found[cid] for cid in found.keys() - settled if cid not in here.held}
             first = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
             rows += ([here.team.id, cid, *waiting[cid]] for cid in first[:_MOST_UNREAD])
+        written = ITEM_KINDS | {"comment"}
+        self._note_vanished(heres, {cid: author for _, cid, author, kind, *_ in stored if kind in written})
         if rows != stored:
             await self._env.store.write(lambda db: UNREAD_WORK.of(number).put(db, rows))
 
@@ -136,7 +165,7 @@ class Rounds:
         finally:
             for here in heres:
                 await note_deliveries(self._env, self._shelf(here))
-            self.held_back = await self._env.store.read(
+            self._found.held_back = await self._env.store.read(
                 lambda db: {one.team.id: dict(self._limit.held_back(db, one)) for one in heres}
             )
 

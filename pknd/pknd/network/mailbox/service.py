@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import GuestDecision
@@ -27,6 +28,7 @@ from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.mailbox.alerts import mailbox_alerts
 from pknd.network.mailbox.box import MOST_SHOWN, ROUND_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
+from pknd.network.mailbox.places.place import Failure, PlaceError
 from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
 from pknd.social.circles.commands import stored
 from pknd.social.circles.membership import find_own_circle, membership
@@ -47,8 +49,11 @@ class MailboxService:
         self._tasks = Tasks()
         self._changing = asyncio.Lock()
 
-    def load(self, saved: Iterable[SavedMailbox]) -> None:
-        self.boxes |= {Mailbox(self._around, one): None for one in saved}
+    async def load(self, saved: Iterable[SavedMailbox]) -> None:
+        for one in saved:
+            box = Mailbox(self._around, one, self.boxes)
+            await box.recall()
+            self.boxes[box] = None
 
     def start(self) -> None:
         self._around.fetcher.from_mailbox = self._fetch
@@ -70,7 +75,15 @@ class MailboxService:
 
     async def state(self, box: Mailbox) -> MailboxState:
         guests = {guest.id: guest for one in self.places_of(box) for guest in one.guests.values()}
-        return replace(await box.state(), guests=tuple(guests.values())[:MOST_SHOWN])
+        shown = tuple(guests.values())[:MOST_SHOWN]
+        work = [one for place in self.places_of(box) for one in await place.unread_work()]
+        undecided = [
+            *dict.fromkeys(f"{one.name}'s work" + f' on "{one.title}"' * bool(one.title) for one in work),
+            *(f"the request of “{one.name}” to join" for one in shown),
+        ]
+        if more := undecided[MOST_SHOWN:]:
+            undecided[MOST_SHOWN:] = [count(len(more), "other")]
+        return replace(await box.state(), guests=shown, undecided=tuple(undecided))
 
     async def decide(self, ref: str, decision: GuestDecision) -> None:
         circle = find_own_circle(self._people.view, ref)
@@ -101,11 +114,22 @@ class MailboxService:
             (one for one in self.named if one.saved.circle == (followed_team(circle) or circle.id)), None
         )
 
+    def find_ended(self, ref: str) -> Mailbox | None:
+        """Return a place that is still read for the work that waits there."""
+        circle = self._known_circle(ref)
+        return next((one for one in self.boxes if circle and one.saved.circle == circle.id), None)
+
     async def alerts(self) -> list[Alert]:
         return [
             alert
             for box in list(self.boxes)
-            for alert in mailbox_alerts(box, await box.state(), self._people.view, self._env.now())
+            for alert in mailbox_alerts(
+                box,
+                await box.state(),
+                self._people.view,
+                self._env.now(),
+                has_work=bool(await box.unread_work()),
+            )
         ]
 
     async def use(
@@ -188,12 +212,15 @@ class MailboxService:
 
     async def off(self, ref: str) -> MailboxState:
         async with self._changing:
-            if (box := self.find(ref)) is None:
+            circle = self._known_circle(ref)
+            if (box := self.find(ref) or self.find_ended(ref)) is None:
                 return unused_state(self._people.view, find_circle(self._people.view, ref))
-            _check_team(self._known_circle(ref))
+            _check_team(circle)
+            undecided = (await self.state(box)).undecided
             for one in self.places_of(box):
                 await self._remove(one)
-        return unused_state(self._people.view, box.team) if box.team else MailboxState(None, ref)
+        state = unused_state(self._people.view, box.team) if box.team else MailboxState(None, ref)
+        return replace(state, undecided=undecided)
 
     async def end(self, ref: str) -> MailboxState:
         circle = find_own_circle(self._people.view, ref)
@@ -201,10 +228,11 @@ class MailboxService:
         if not unused_state(self._people.view, circle).hint:
             raise conflict(f"{circle.name} has no mailbox", "nothing was changed")
         box = self.find(ref)
+        undecided = (await self.state(box)).undecided if box else ()
         await self._write_act(circle, "")
         if box:
             await box.flush()
-        return unused_state(self._people.view, circle)
+        return replace(unused_state(self._people.view, circle), undecided=undecided)
 
     @asynccontextmanager
     async def _trial(
@@ -216,7 +244,8 @@ class MailboxService:
         login = login or inside or await asyncio.to_thread(read_login, keys, address)
         async with self._changing:
             place = open_place(address, login, self._env, self._around.config)
-            box = Mailbox(self._around, replace(saved, address=address), place)
+            box = Mailbox(self._around, replace(saved, address=address), self.boxes, place)
+            box.login = login
             try:
                 # A member who mistypes the place must not begin a second mailbox there.
                 if not creates and all(one.saved.address != address for one in self.boxes):
@@ -224,6 +253,7 @@ class MailboxService:
                 await place.create()
                 await box.read_letters()
                 yield box
+                outdated = {one.login for one in self.places_of(box)} - {login}
                 for old in self.places_of(box):
                     await (
                         old.retire() if old.is_left and old.saved.address != address else self._remove(old)
@@ -235,6 +265,24 @@ class MailboxService:
                 raise
             self.boxes[box] = None
             self.start()
+            for one in list(self.boxes):
+                is_same_user = (
+                    login and one.login and (one.server, one.login.user) == (box.server, login.user)
+                )
+                is_stale = one.login in outdated or one.saved.failure == Failure.LOGIN
+                if login and is_same_user and is_stale and await self._takes(one.saved.address, login):
+                    await one.renew(login)
+
+    async def _takes(self, address: str, login: Login) -> bool:
+        """Try a login before it replaces another, since a server may have a password for each folder."""
+        place = open_place(address, login, self._env, self._around.config)
+        try:
+            await place.list()
+        except PlaceError:
+            return False
+        finally:
+            await place.close()
+        return True
 
     async def _run(self, box: Mailbox) -> None:
         await kept_up("mailbox", box.run, pause=ROUND_SECONDS)

@@ -48,6 +48,7 @@ class MailboxState:
     unreadable: int = 0
     held_back: tuple[str, ...] = ()
     guests: tuple[LateGuest, ...] = ()
+    undecided: tuple[str, ...] = ()
 
 
 @value_class

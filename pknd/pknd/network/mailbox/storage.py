@@ -43,7 +43,7 @@ class Storage:
         """The listed files that could not be fetched or deleted."""
         self._failed = 0
         self._placeholders: dict[str, str] = {}
-        self._failed_before: set[str] = set()
+        self._failed_before = {name for name, one in catalogue.entries.items() if one.failed}
 
     @property
     def entries(self) -> Collection[Entry]:
@@ -73,10 +73,11 @@ class Storage:
         """Name the trouble with files. Members mend damaged ones, but an empty one is a placeholder."""
         damaged = (Status.DAMAGED, Status.RUINED)
         names = [one.name for one in self.unreadable() if one.status not in damaged or not one.size]
-        if self.failures or not names:
-            return next(iter(self.failures.values()), None)
+        failure = next(iter(self.failures.values()), None)
+        if not names or (failure and failure.kind is not Failure.UNREACHABLE):
+            return failure
         message = f"{count(len(names), 'file')} there cannot be read, such as {names[0]}"
-        return PlaceError(Failure.UNREACHABLE, message, _KEEP_FILES)
+        return PlaceError(Failure.UNREADABLE, failure.message if failure else message, _KEEP_FILES)
 
     async def probe(self) -> None:
         """Prove that the place lists a new file, and gives it back."""

@@ -57,7 +57,7 @@ def circle_work(
     waiting = waiting_for(db, [circle]) if copies else []
     own = [one.row for one in waiting if one.is_writing and one.stage == Stage.LOCAL]
     single = list(dict.fromkeys([*single, *reversed(own)]))
-    withheld, unread = _withheld(db, view, circle), _unread(db, view, circle)
+    withheld, unread = _withheld(db, view, circle), unread_work(db, view, circle)
     late = [*(_contribution(db, view, one) for one in withheld[:MOST_NAMED]), *unread]
 
     def named(rows: list[int]) -> tuple[Contribution, ...]:
@@ -94,7 +94,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
                 Alert("circle-full", f"{name} does not fit into max_disk, so {missing} are missing", more)
             )
         if view.me in circle.admins and (
-            (withheld := _withheld(db, view, audience)) or _unread(db, view, audience)
+            (withheld := _withheld(db, view, audience)) or unread_work(db, view, audience)
         ):
             by_readers = any(one.author in circle.people for one in withheld)
             whose = "changes by readers or former members" if by_readers else "late changes by former members"
@@ -137,10 +137,13 @@ def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Rec
     return withheld_work(db, circle, view.former_members(circle) | readers_of(view.circles.get(circle)))
 
 
-def _unread(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Contribution]:
-    """List the work that former members left in a mailbox. The store gets it when an admin accepts it."""
+def unread_work(
+    db: sqlite3.Connection, view: PeopleView, circle: str, mailbox: int = 0
+) -> list[Contribution]:
+    """List the work that former members left in one mailbox or all. The store gets it once accepted."""
     found, people = {}, view.former_members(circle) - view.blocked
-    for audience, sealed, author, kind, item, title in chain(*UNREAD_WORK.members(db).values()):
+    lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
+    for audience, sealed, author, kind, item, title in chain(*lists):
         if audience == circle and author in people and kind in _WRITTEN_KINDS and not get(db, sealed):
             about = get(db, item)
             called = _contribution(db, view, about.record).title if about else title

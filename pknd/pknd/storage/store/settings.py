@@ -98,6 +98,7 @@ COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last
 GIVEN_UP = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
 LEAVING = Setting("leaving:", TEXT)  # by team: the seats that the user has left
 MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox that the user does without
+MAILBOX_FINDINGS = Setting("findings:", CBOR)  # by mailbox: what its last rounds found
 UNREAD_WORK = Setting("unread:", CBOR)  # by mailbox: circle, id, author, kind, item and title of each record
 LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
 RETURNING = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo

@@ -9,17 +9,22 @@ from unittest.mock import patch
 
 import pytest
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.mailbox.files import FILE_BYTES, Kind, name_of
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import Folder
-from tests.support.apart import Apart, alerts, awake, publish_file, visit
+from pknd.network.mailbox.places.webdav import WebDav
+from pknd.storage.keys.logins import Login, keep_login
+from tests.support.apart import OFFLINE, Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused
 from tests.support.homes import back_up, go_back
+from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, readable, write
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sharing import rows
+from tests.support.storages import USER, rclone_webdav
 from tests.support.wiki import CIRCLE
 
 pytestmark = pytest.mark.slow
@@ -64,8 +69,8 @@ async def test_bad_files_stop_nothing_and_lost_ones_are_posted_again(tmp_path: P
     for file in [*foreign, large := whole.with_name(name_of(Kind.LETTER, b""))]:
         file.write_bytes(b"?")
     os.truncate(large, FILE_BYTES + 1)
-    async with awake(bruno) as daemon:
-        assert readable(bruno) == {"Whole"} and not await alerts(daemon)
+    async with awake(bruno):
+        assert readable(bruno) == {"Whole"}
     (later := whole.with_name(name_of(Kind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
     for one in (bruno, anna, anna):
         team.skip(hours=2)
@@ -88,6 +93,12 @@ async def test_a_half_synced_file_stays_and_is_read_once_it_is_whole(tmp_path: P
         await visit(bruno)
         team.skip(hours=hours)
     assert pack.exists()
+    async with awake(bruno) as daemon:
+        assert (
+            "mailbox-damaged" in await alerts(daemon) and pack.name in daemon.network.mailboxes.troubles()[0]
+        )
+        assert await daemon.network.deliveries.stage_in_teams() == "failing"
+    team.skip(hours=25)
     pack.write_bytes(whole)
     async with awake(bruno):
         assert readable(bruno) == {"Handbook"}
@@ -150,9 +161,9 @@ async def test_placeholders_count_against_the_mailbox_over_a_restart(tmp_path: P
         await write(anna, "Handbook", CIRCLE)
     [pack] = team.files("pack")
     placeholder = pack.rename(pack.with_name(f".{pack.name}.icloud"))
-    for expected in ([], ["mailbox-failing"]):
+    for _ in range(2):
         async with awake(bruno) as daemon:
-            assert await alerts(daemon) == expected
+            assert await alerts(daemon) == ["mailbox-failing"]
             async with browser_of(daemon) as browser:
                 shown = (await browser.get(FORM))[1]
             assert "check the mailbox" in shown and "1 file cannot be read" in shown
@@ -180,6 +191,54 @@ async def test_a_wrong_password_is_tried_twice_and_then_after_hours(tmp_path: Pa
         assert not await alerts(daemon)
 
 
+@pytest.mark.needs("rclone")
+async def test_teams_on_one_server_share_the_tries_and_the_new_password(tmp_path: Path) -> None:
+    anna, drive = Inside("Anna", tmp_path), tmp_path / "server" / "drive" / "Aero Büro"
+    with rclone_webdav(tmp_path / "server") as address:
+        async with awake(anna) as daemon:
+            for name in ("aero", "choir", "chess"):
+                (drive / name).mkdir()
+                await daemon.social.circles.new(name, CircleRequest())
+                await daemon.network.mailboxes.use(name, f"{address}/{name}")
+            states = await daemon.network.mailboxes.states()
+        for one in states:
+            keep_login(next(tmp_path.rglob("*.login")).parent, one.address or "", Login(USER, "outdated"))
+        with patch.object(WebDav, "list", autospec=True, side_effect=WebDav.list) as logins:
+            for _ in range(2):
+                async with awake(anna) as daemon:
+                    await daemon.network.mailboxes.flush()
+                    assert (await alerts(daemon), logins.call_count) == (["mailbox-failing"] * 3, 2)
+        async with awake(anna) as daemon:
+            await daemon.network.mailboxes.use("aero", f"{address}/aero")
+            await daemon.network.mailboxes.flush()
+            assert not await alerts(daemon)
+
+
+async def test_an_account_that_may_only_read_goes_on_reading(tmp_path: Path) -> None:
+    anna, bruno = await Apart(tmp_path, "Anna", "Bruno").found()
+    for title in ("Handbook", "Rota"):
+        async with awake(anna):
+            await write(anna, title, CIRCLE)
+        with patch.object(Folder, "write", side_effect=place.denied("drive", is_login=True)):
+            async with awake(bruno) as daemon:
+                await settle(200)
+                assert title in readable(bruno) and await alerts(daemon) == ["mailbox-failing"]
+
+
+async def test_a_file_above_the_limit_says_why_it_stays(tmp_path: Path) -> None:
+    [anna] = await Apart(tmp_path, "Anna").found()
+    with patch("pkn_protocol.mailbox.parts.LARGEST_BYTES", 1_099_999):
+        async with awake(anna) as daemon:
+            written = await daemon.network.deliveries.of_record(await publish_file(anna, 1_100_000))
+            assert (
+                written
+                and written.stage == "local"
+                and "100 MiB that a mailbox carries" in str(written.reason)
+            )
+            [alert] = await daemon.network.mailboxes.alerts()
+            assert "scan-1100000" in alert.text and "needs a connection" in alert.text
+
+
 async def test_an_upload_limit_holds_back_only_larger_items_and_names_them(tmp_path: Path) -> None:
     team, upload = Apart(tmp_path, "Anna", "Bruno"), Folder.write
     anna, bruno = await team.found()
@@ -201,6 +260,9 @@ async def test_an_upload_limit_holds_back_only_larger_items_and_names_them(tmp_p
             assert shown.count("only over a connection") == 2 and "scan-1100000" in shown
             [group] = await daemon.network.deliveries.undelivered()
             assert (group.stage, group.files) == ("local", 2) and "upload" in str(group.reason)
+    with patch.object(Folder, "list", side_effect=OFFLINE):
+        async with awake(anna) as daemon:
+            assert await alerts(daemon) == ["mailbox-too-large"]
     await visit(anna)
     async with awake(bruno):
         assert len(rows(bruno, "SELECT size FROM payload WHERE complete")) == 4

@@ -20,7 +20,7 @@ WAYS: Mapping[Step, Way] = {
     Step.LIST_OWN_ITEMS: Way("See what you wrote", "/search?by=me"),
     Step.SEARCH: Way("Search for it", "/search?q={words}"),
     Step.SHOW_HISTORY: Way("See its versions", "/items/{item}/history"),
-    Step.DROP_VERSIONS: Way("Delete its old versions", "/items/{item}#drop"),
+    Step.DROP_VERSIONS: Way("Delete its old versions", "/items/{item}/history#drop"),
     Step.MERGE_VERSIONS: Way("Merge its versions", "/items/{item}/merge"),
     Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
     Step.RETRACT_ITEM: Way("Open it, to delete it", "/items/{item}"),

@@ -27,6 +27,10 @@ def is_server(address: str) -> bool:
     return "://" in address
 
 
+def server_of(address: str) -> str:
+    return str(URL(address).origin()) if is_server(address) else address
+
+
 def check_address(text: str, home: Path) -> tuple[str, Login | None]:
     """Return the address to keep and show, and the user and password that stood in it; blocking.
 

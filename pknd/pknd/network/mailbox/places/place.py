@@ -23,6 +23,8 @@ class Failure(StrEnum):
     DENIED = "denied"
     LOGIN = "login"
     """Each further try may bring a company's account closer to being locked."""
+    UNREADABLE = "unreadable"
+    """The storage answers, but keeps back a file that it lists."""
     UNREACHABLE = "unreachable"
     """It may pass by itself: no network, a throttling server, a file that is still being downloaded."""
 
@@ -33,6 +35,7 @@ _HINTS = {
     Failure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
     Failure.DENIED: "check that you may read, write and delete files there",
     Failure.LOGIN: "check your access, or name it again with the right password; else pkn waits six hours",
+    Failure.UNREADABLE: "",
     Failure.UNREACHABLE: "",
 }
 

@@ -13,16 +13,19 @@ from typing import NamedTuple
 from pkn_protocol.records.copies import KIND as COPIES
 from pkn_protocol.records.copies import read_copies
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ITEM_KINDS, Record
 from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
 _PACKED_BYTES = 1024 * 1024
 """A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
-_WITHOUT_HEAD = ("comment", "retraction", "drop", "departure")
+PUBLIC = "public"
+DELETIONS = ("retraction", "drop")
+"""The only public records that wait for a receipt."""
+_WITHOUT_HEAD = ("comment", *DELETIONS, "departure")
 _CURRENT = f"(record.head OR record.kind IN {_WITHOUT_HEAD})"
 _ROWS = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
-_SEALED_IN = "record = (SELECT inner FROM record WHERE id = ?)"
+_SEALED_IN = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
 
 
 class Stage(IntEnum):
@@ -61,6 +64,16 @@ def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) 
             if record.audience not in (None, "private") and (record.is_item or record.kind in _WITHOUT_HEAD)
         ],
     )
+
+
+def note_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
+    """Note this device's deletion of writing, before it takes effect. pknd also retracts its own records."""
+    if record.by == DEVICE.get(db):
+        kinds = db.execute(
+            "SELECT DISTINCT kind FROM record WHERE id = ?1 OR item = ?1", (record.item,)
+        ).fetchall()
+        if any(kind in ITEM_KINDS or kind == "comment" for (kind,) in kinds):
+            db.execute("INSERT OR IGNORE INTO undelivered VALUES (?, ?)", (row, Stage.LOCAL))
 
 
 def note_receipts(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
@@ -120,12 +133,18 @@ def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[Wait
     return [Waiting(*row) for row in rows]
 
 
+def waiting_in_public(db: sqlite3.Connection) -> list[Waiting]:
+    rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_ROWS} WHERE wire")  # noqa: S608
+    return [Waiting(*row) for row in rows]
+
+
 def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
     return {one.sealed for one in waiting_for(db, [circle])}
 
 
 def waiting_audiences(db: sqlite3.Connection) -> list[str]:
-    return [audience for (audience,) in db.execute(f"SELECT DISTINCT audience FROM {_ROWS}")]  # noqa: S608
+    rows = db.execute(f"SELECT DISTINCT audience FROM {_ROWS}")  # noqa: S608
+    return [audience or PUBLIC for (audience,) in rows]
 
 
 def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
@@ -141,7 +160,7 @@ def count_undelivered(db: sqlite3.Connection) -> list[Tally]:
         " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
         f" FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"
     )
-    return [Tally(*row) for row in rows]
+    return [Tally(audience or PUBLIC, *rest) for audience, *rest in rows]
 
 
 def waiting_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Stage | None:

@@ -15,7 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.deliveries import note_copies, note_written
+from pknd.storage.store.records.deliveries import DELETIONS, note_copies, note_public_deletion, note_written
 from pknd.storage.store.records.fields import FIELD_COLUMNS, Fields, fields_of, index_named_ids
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
@@ -72,6 +72,9 @@ def insert_records(db: sqlite3.Connection, rows: Sequence[Row]) -> None:
     insert_rows(db, "INSERT OR IGNORE INTO replaced (old, record)", 2, replaced)
     for key, records in sums.items():
         add_to_sum(db, PeriodRow(*key), [one.id for one in records], sum(len(one.block) for one in records))
+    for row in rows:
+        if row.wire and row.record.kind in DELETIONS:
+            note_public_deletion(db, row.rowid, row.record)
     if opened := [(row.rowid, row.record) for row in rows if not row.wire]:
         note_written(db, opened)
         for _, record in opened:

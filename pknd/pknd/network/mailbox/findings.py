@@ -1,0 +1,41 @@
+"""What the last rounds found in a mailbox. It is stored, since the storage may be away after a start."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import asdict, dataclass, field
+
+from pkn_protocol.control.mailboxes import LateGuest
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.storage.store.settings import MAILBOX_FINDINGS
+
+
+@dataclass(slots=True)
+class Findings:
+    """Fields are replaced and never changed in place, so a shallow copy is a snapshot."""
+
+    halted_by: set[AuthorId] = field(default_factory=set)
+    last_receipt: int | None = None
+    held_back: dict[str, dict[Cid, str]] = field(default_factory=dict)
+    guests: dict[AuthorId, LateGuest] = field(default_factory=dict)
+    locked_by: set[AuthorId] = field(default_factory=set)
+    """The former members whose packs this admin cannot open."""
+    erased_with: set[AuthorId] = field(default_factory=set)
+    """The former members whose unread packs keep an erased record in the storage."""
+    dropped: dict[AuthorId, int] = field(default_factory=dict)
+    """The people whose removed devices left unread packs, each with the time of that finding."""
+    vanished: dict[Cid, tuple[AuthorId, int]] = field(default_factory=dict)
+    """The same for the records that left the storage while they waited for a decision."""
+    is_read_since_move: bool = False
+    is_login_good: bool = False
+    """The server refuses this place, but has since taken the same password for another."""
+
+
+def read_findings(db: sqlite3.Connection, mailbox: int) -> Findings:
+    stored = MAILBOX_FINDINGS.of(mailbox).get(db) or {}
+    guests = {person: LateGuest(**one) for person, one in stored.pop("guests", {}).items()}
+    return Findings(**stored, guests=guests)
+
+
+def save_findings(db: sqlite3.Connection, mailbox: int, found: Findings) -> None:
+    MAILBOX_FINDINGS.of(mailbox).put(db, asdict(found))
