@@ -1,4 +1,4 @@
-"""Sizes and counts in words, the same in the terminal, the page and the daemon's messages."""
+"""Sizes, counts and times in words, the same in the terminal, the page and the daemon's messages."""
 
 from __future__ import annotations
 
@@ -23,6 +23,13 @@ def count(number: int, one: str, many: str | None = None) -> str:
     """Write `1 item`, `1,200 items`, `2 addresses`."""
     many = many or (f"{one}es" if one.endswith(("s", "sh")) else f"{one}s")
     return f"{number:,} {one if number == 1 else many}"
+
+
+def clock(seconds: int) -> str:
+    """Write a time in a recording, or its length: `3:05`, or `1:02:09` with hours."""
+    minutes, seconds = divmod(seconds, 60)
+    hours, minutes = divmod(minutes, 60)
+    return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
 def short_list(names: Sequence[str], most: int) -> str:

@@ -92,7 +92,7 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         )
     detail = app.result(ItemDetail, reply)
     source = detail.media_type == _HTML and detail.text is not None
-    if detail.document_text is not None:
+    if detail.document_text is not None and not detail.spoken:
         detail = replace(detail, text=detail.document_text)
     print_lines(
         detail_lines(replace(detail, text=None) if source else detail, every=every, every_link=bool(page))

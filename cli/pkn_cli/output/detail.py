@@ -29,8 +29,9 @@ from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_wi
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
+from pkn_protocol.amounts import clock
 from pkn_protocol.control.comments import CHANGED, GONE
-from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState
+from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState, TimedParagraph
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import item_link
@@ -57,13 +58,14 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
     if is_piped:
         # Scripts look for the fields of the record.
         yield from field_lines([*_record_fields(item), ("link", item_link(harmless(item.item)))], styled=dim)
-    text = item.excerpt if item.text is None and not item.has_page else item.text
+    text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
         markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
         for number, line in enumerate(text_lines(text, markdown=markdown, title=title, targets=item.targets)):
             if number == 0:
                 yield ""
             yield line
+    yield from _spoken_lines(item.spoken)
     if item.text_state is TextState.CUT:
         yield ""
         yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"
@@ -142,9 +144,17 @@ def _about(item: ItemDetail) -> Iterator[str]:
 
 def length_of(duration_ms: int) -> str:
     """Return `3:05 min` or `1:02:09 h`."""
-    minutes, seconds = divmod(round(duration_ms / 1000), 60)
-    hours, minutes = divmod(minutes, 60)
-    return f"{hours}:{minutes:02}:{seconds:02} h" if hours else f"{minutes}:{seconds:02} min"
+    seconds = round(duration_ms / 1000)
+    return f"{clock(seconds)} {'min' if seconds < 3600 else 'h'}"
+
+
+def _spoken_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
+    """Lay out the words of a recording, each paragraph after its time and speaker."""
+    for paragraph in paragraphs:
+        time = f"[{clock(paragraph.seconds)}]"
+        speaker = f"{paragraph.speaker}: " if paragraph.speaker else ""
+        first, *others = _wrapped(f"{time} {harmless(speaker + paragraph.text)}")
+        yield from ("", dim(time) + first.removeprefix(time), *others)
 
 
 def _wrapped(text: str) -> list[str]:

@@ -251,6 +251,15 @@ class WaitingEdits:
 
 
 @dataclass(frozen=True, slots=True)
+class TimedParagraph:
+    """Words that begin so many `seconds` into a recording."""
+
+    seconds: int
+    text: str
+    speaker: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class ItemDetail:
     """The record's fields, what others said about the item, and its text.
 
@@ -391,6 +400,8 @@ class ItemDetail:
     """`page_text` with its headings, links, lists, code and tables, if it was saved with them."""
     feed: str | None = field(default=None, kw_only=True)
     """The title of the feed whose entry it is."""
+    spoken: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
+    """The words of a recording or a transcript. Faces show them in place of `document_text`."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -121,6 +121,8 @@ class Hit(ItemSummary):
     fragment: str = ""
     page: int | None = None
     """The number of the page or slide with the passage, in a PDF or a presentation."""
+    seconds: int | None = None
+    """The time in a recording at which the passage's paragraph begins."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,7 +37,8 @@ class Passage:
     """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt.
 
     `section` is the heading above it, and `anchor` that heading's name in links. `target` has a few of its
-    words, by which a browser finds it. `page` is the number of its page or slide.
+    words, by which a browser finds it. `page` is the number of its page or slide. `seconds` is its
+    time in a recording.
     """
 
     text: str
@@ -47,6 +48,7 @@ class Passage:
     anchor: str = ""
     target: str = ""
     page: int | None = None
+    seconds: int | None = None
 
 
 _Hit: TypeAlias = tuple[int, int, int]

@@ -222,6 +222,7 @@ class Face:
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
             "size": amounts.size,
+            "clock": amounts.clock,
             "day": day,
             "calendar_day": calendar_day,
             "moment": moment,

@@ -210,6 +210,7 @@ class Presenter:
             section="" if passage is None else passage.section,
             fragment="" if passage is None else fragment_of(passage),
             page=None if passage is None else passage.page,
+            seconds=None if passage is None else passage.seconds,
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in findings.confirmed,
             by_meaning=question is not None and question.is_sole_reason(cid),

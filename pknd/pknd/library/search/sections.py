@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from urllib.parse import quote
 
+from pkn_protocol.amounts import clock
 from pkn_protocol.file_formats import PAGE_BREAK, PAGE_NAMES, document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
@@ -50,7 +51,14 @@ def with_section(passage: Passage, text: str, item: Item, starts: Starts, number
     return Passage(passage.text, begin, passage.marks, section, name, target, page)
 
 
+def at_time(passage: Passage, seconds: int) -> Passage:
+    """Place a passage at a time in a recording."""
+    return Passage(passage.text, passage.start, passage.marks, clock(seconds), seconds=seconds)
+
+
 def fragment_of(passage: Passage) -> str:
     """Make the fragment of the address of a passage. A browser that misses the words goes to the heading."""
+    if passage.seconds is not None:
+        return f"t={passage.seconds}"
     words = quote(passage.target, safe="").replace("-", "%2D")
     return (passage.anchor and f"text-{quote(passage.anchor)}") + (words and f":~:text={words}")

@@ -152,17 +152,10 @@ def listed(words: list[str]) -> str:
     return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} and {words[-1]}" if words else ""
 
 
-def length(duration_ms: int) -> str:
-    """`3:05` in minutes, `1:02:09` with hours."""
-    minutes, seconds = divmod(round(duration_ms / 1000), 60)
-    hours, minutes = divmod(minutes, 60)
-    return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
-
-
 def measures(item: ItemDetail) -> str:
     """How large or long a picture, a recording, a film or a PDF is; empty for others."""
     sides = f"{item.width} × {item.height}" if item.width and item.height else ""
-    duration = "" if item.duration_ms is None else length(item.duration_ms)
+    duration = "" if item.duration_ms is None else amounts.clock(round(item.duration_ms / 1000))
     pages = "" if item.pages is None else amounts.count(item.pages, "page")
     return ", ".join(filter(None, (sides, duration, pages)))
 
