@@ -12,6 +12,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
+from pknd.formats.capture.syntax.transcripts import spoken_excerpt
 from pknd.formats.media.facts import Facts, Problem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
@@ -31,4 +32,4 @@ def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
         found = document_text(db, held.rowid, most=_READ_BYTES)
         if found is not None and (found.text or found.problem == _NO_TEXT):
             return clipped(excerpt_of(found.text, item.title), limits.EXCERPT_BYTES)
-    return item.excerpt
+    return spoken_excerpt(item.excerpt, item.payload.type) if item.payload else item.excerpt

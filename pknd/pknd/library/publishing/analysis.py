@@ -17,6 +17,7 @@ from pkn_protocol.text.whole import read_stems
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, clipped, excerpt_of, markdown_excerpt
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.formats.capture.syntax.transcripts import read_transcript
 
 
 class Wording(NamedTuple):
@@ -56,7 +57,7 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
         return Analysed(title, item.lang), None
     whole = item_text(title, text, item.url)
     lang = item.lang or guess_language(whole, item.default_lang)
-    shown = text if item.excerpt is None else item.excerpt
+    shown = read_transcript(text, item.media_type) or (text if item.excerpt is None else item.excerpt)
     beginning = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
     excerpt = clipped(beginning(shown, item.title), limits.EXCERPT_BYTES)
     index = read_stems(whole, lang)

@@ -11,6 +11,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.passage_index import Starts
 from pknd.formats.capture.syntax.headings import plain_title
+from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, anchor
 
 _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
@@ -18,6 +19,7 @@ _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]
 _WORDS_BEFORE, _WORDS = 2, 7
 _NEAR_CHARS = 200
 """A page opens at its title or a heading if the passage begins this soon behind it."""
+_MOST_WINDOW_CHARS = 4000
 
 
 def words_around(text: str, start: int, end: int) -> str:
@@ -29,6 +31,8 @@ def words_around(text: str, start: int, end: int) -> str:
 
 def with_section(passage: Passage, text: str, item: Item, starts: Starts, number: int) -> Passage:
     """Add the heading above the text's passage with this number. Keep the `target` only if it leads there."""
+    if isinstance(text, Transcript):
+        return at_time(passage, text.seconds_at(first_mark(passage, text, starts.chars.item(number))))
     [headings] = starts.headings[: number + 1].nonzero()
     section, name, top = "", "", 0
     if len(headings):
@@ -49,6 +53,15 @@ def with_section(passage: Passage, text: str, item: Item, starts: Starts, number
         page = text.count(PAGE_BREAK, 0, begin) + 1
         section = f"{PAGE_NAMES[kind.suffixes[0]]} {page}"
     return Passage(passage.text, begin, passage.marks, section, name, target, page)
+
+
+def first_mark(passage: Passage, text: str, begin: int) -> int:
+    """Find the offset of a passage's first marked word in the plain text that has it, from `begin` on."""
+    start, end = passage.marks[0] if passage.marks else (0, 0)
+    lead = passage.text[:start].split()
+    words = r"\s*".join(map(re.escape, lead)) + rf"\s*({re.escape(passage.text[start:end])})"
+    found = re.compile(words).search(text, begin, begin + _MOST_WINDOW_CHARS)
+    return found.start(1) if found else begin
 
 
 def at_time(passage: Passage, seconds: int) -> Passage:

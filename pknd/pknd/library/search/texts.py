@@ -13,6 +13,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.passage_index import without_heading
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
+from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
@@ -74,6 +75,9 @@ class Texts:
         text = seen_text(text, item.payload.type)
         if item.payload.size <= most:
             return text
+        if isinstance(text, Transcript) and not is_whole:
+            # Later cues decide which names are speakers.
+            return self._read(db, held, is_whole=True)
         return PartialText(text) if is_whole else self._beginning(text, held)
 
     def _beginning(self, text: str, held: Held) -> Beginning:

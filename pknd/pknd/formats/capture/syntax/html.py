@@ -10,6 +10,7 @@ from collections import Counter
 from html import unescape
 
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.capture.syntax.transcripts import read_transcript
 
 # Title and first lines stand near the beginning.
 _READ_CHARS = 256 * 1024
@@ -70,8 +71,10 @@ def body_text(source: str) -> str:
 
 
 def seen_text(source: str, media_type: str) -> str:
-    """Return the text that the search index stores for a document. HTML loses its markup."""
-    return visible_text(source) if media_type.partition(";")[0].strip() == "text/html" else source
+    """Return the text that the search index stores for a document. HTML and transcripts lose their markup."""
+    if media_type.partition(";")[0].strip() == "text/html":
+        return visible_text(source)
+    return read_transcript(source, media_type) or source
 
 
 def title_and_text(source: str) -> tuple[str | None, str]:
