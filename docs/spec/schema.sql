@@ -297,6 +297,11 @@ CREATE TRIGGER news_change_9 AFTER INSERT ON feed_entry WHEN EXISTS (SELECT 1 FR
     new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
 
+CREATE TABLE feed_transcript (
+    item BLOB PRIMARY KEY,
+    urls TEXT NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE feed_twin (
     twin BLOB PRIMARY KEY,
     kept BLOB NOT NULL

@@ -68,6 +68,8 @@ ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
 """Documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
 """Documents without a reader. Users expect their words to be found, so they are told."""
+TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
+"""Plain texts that may join a recording."""
 
 NOTE_SUFFIXES = tuple(suffix for one in NOTES for suffix in one.suffixes)
 """Files that links name without their suffix, the likeliest first."""

@@ -191,6 +191,10 @@ def valid_records() -> list[tuple[str, Record]]:
                 },
             ),
         ),
+        (
+            "a recording with its length",
+            signed("file", Item(title="Talk", name="talk.mp3", duration=750_000)),
+        ),
         ("a question that may be passed on", signed("question", Item(title="Why?", onward=True))),
         (
             "a referral",

@@ -336,14 +336,18 @@ def _described(choice: FeedChoice) -> str:
 @click.option(
     "--number", type=click.IntRange(1), default=1, metavar="N", help="Which one, if the entry has several."
 )
-def get(app: App, item: str, number: int) -> None:
+@click.option("--transcript", is_flag=True, help="Download only its transcript.")
+def get(app: App, item: str, number: int, transcript: bool) -> None:
     """Download the recording or film of an entry.
 
     It becomes a private item, which expires when the entry would. pkn open plays it, and pkn get --save makes
-    a file of it.
+    a file of it. The entry's transcript comes too, if the feed has one. A download that broke off goes on.
     """
-    request = DownloadRequest(item, number)
-    reply = run_work(app, DOWNLOAD, request, "downloading", hint="nothing was kept", in_bytes=True)
+    request = DownloadRequest(item, number, transcript)
+    reply = run_work(app, DOWNLOAD, request, "downloading", hint="repeat the command to go on", in_bytes=True)
     done = app.result(Download, reply)
     app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
-    app.note(f"to play it: {typed(f'open {item_ref(done.item)}')}")
+    for warning in done.warnings:
+        app.note(harmless(warning))
+    act, command = ("read", "show") if transcript else ("play", "open")
+    app.note(f"to {act} it: {typed(f'{command} {item_ref(done.item)}')}")

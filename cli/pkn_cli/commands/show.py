@@ -16,6 +16,7 @@ from pkn_cli.output.detail import detail_lines, reference_of
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import columns
 from pkn_cli.sign_offs import note_shown
 from pkn_protocol.control.errors import ErrorCode
@@ -94,6 +95,9 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     source = detail.media_type == _HTML and detail.text is not None
     if detail.document_text is not None and not detail.spoken:
         detail = replace(detail, text=detail.document_text)
+    if detail.spoken and detail.media_type == "text/plain":
+        # A pipe gets a transcript as it was written.
+        detail = replace(detail, text=None) if columns() else replace(detail, spoken=())
     print_lines(
         detail_lines(replace(detail, text=None) if source else detail, every=every, every_link=bool(page))
     )
@@ -106,7 +110,9 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         app.note(
             f"the content is a web page; to save it: {typed(f'get {reference_of(detail)} -o FILE.html')}"
         )
-    if detail.enclosures:
+    if others := [one for one in detail.recordings if one.item != detail.item]:
+        app.note(f"to play the recording: {typed(f'open {item_ref(others[0].item)}')}")
+    if detail.enclosures > len(others):
         app.note(f"to download the recording: {typed(f'feed get {reference_of(detail)}')}")
     if detail.lost_original is not None:
         advice = typed(f"get {reference_of(detail)} -o FILE")

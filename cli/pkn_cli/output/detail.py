@@ -181,6 +181,7 @@ def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator
     else:
         yield "cut from", item_ref(item.derived_from) if item.derived_from else ""
     yield from _rows("cuttings", [_named(one) for one in item.cuttings], every)
+    yield from _rows("transcript", [_named(one) for one in item.transcripts if one.id != item.item], every)
     yield from _rows("annexes", [_named(one) for one in item.annexes], every)
     # Each item once.
     named = {one.id for one in item.cuttings}

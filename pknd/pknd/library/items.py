@@ -32,6 +32,7 @@ from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
@@ -73,6 +74,7 @@ from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.periods import checked_period
 from pknd.library.reading.read_marks import ReadMarks
+from pknd.library.reading.recordings import Playable, is_recording, joined_files, playables, with_recordings
 from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
@@ -100,7 +102,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import Filter, Held, items_by_author, listed, tag_counts
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import note_standalone
@@ -400,6 +402,10 @@ class Items:
             # The summary is shown even where the content would not fit.
             with contextlib.suppress(DomainError):
                 await self.contents.bring(held, max(began + timeout_s - self._env.monotonic(), 0.0))
+        if fetch and is_recording(held):
+            for transcript in (await self._env.store.read(lambda db: joined_files(db, held)))[1:2]:
+                with contextlib.suppress(DomainError):
+                    await self.contents.bring(transcript, max(began + timeout_s - self._env.monotonic(), 0.0))
         return await self._described(held, joined, hidden=hidden, related=related, page=page)
 
     async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
@@ -443,6 +449,7 @@ class Items:
             )
             detail = with_editors(db, held, replace(detail, conflicts=conflicts), view)
             detail = with_marks(db, detail, joined.versions if joined else [held], view)
+            detail = with_recordings(db, files, detail, held)
             path = file_of(db, held.record.item_id)
             return replace(
                 detail,
@@ -459,7 +466,7 @@ class Items:
             await self._media.with_document(detail, held),
             width=facts.width,
             height=facts.height,
-            duration_ms=facts.duration_ms,
+            duration_ms=facts.duration_ms or body_of(held.record).duration,
             pages=facts.pages,
             cover=facts.cover,
             content_problem="" if detail.have_payload else self.contents.problem(held),
@@ -492,6 +499,16 @@ class Items:
         return await self._env.store.read(
             lambda db: any(one.record.author == me and not one.head for one in distinct_versions(db, cid))
         )
+
+    async def playables(self, items: Sequence[str]) -> dict[str, Playable]:
+        return await self._env.store.read(lambda db: playables(db, items))
+
+    async def duration_ms(self, item: str) -> int | None:
+        """Return the length of a recording. Earlier releases did not state it, so the file tells it too."""
+        held = await self._env.store.read(lambda db: current_version(db, parse_cid(item)))
+        if held is None:
+            return None
+        return body_of(held.record).duration or (await self._media.facts(held)).duration_ms
 
     async def small_picture(self, ref: str) -> bytes | None:
         held = await self._env.store.read(lambda db: find_item(db, ref))

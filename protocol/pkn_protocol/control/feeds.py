@@ -60,6 +60,8 @@ class Entry:
     item: ItemSummary
     unread: bool
     enclosures: int
+    downloaded: bool = False
+    """One of its recordings is here."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,10 +143,12 @@ class FeedList:
 
 @dataclass(frozen=True, slots=True)
 class DownloadRequest:
-    """`item` is an entry of a feed; `number` counts its enclosures from 1."""
+    """`item` is an entry of a feed; `number` counts its enclosures from 1. Its transcript comes too."""
 
     item: str
     number: int = 1
+    transcript: bool = False
+    """Download only the transcript."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +158,7 @@ class Download:
     item: str
     title: str
     size: int
+    warnings: tuple[str, ...] = ()
 
 
 DEFAULT_ITEMS = 50

@@ -260,6 +260,16 @@ class TimedParagraph:
 
 
 @dataclass(frozen=True, slots=True)
+class Recording:
+    """A recording or film that a page plays. `id` is its version."""
+
+    id: str
+    item: str
+    name: str
+    media_type: str
+
+
+@dataclass(frozen=True, slots=True)
 class ItemDetail:
     """The record's fields, what others said about the item, and its text.
 
@@ -270,7 +280,8 @@ class ItemDetail:
     `cut_from` is the item that this one is a cutting of, where it is here.
     `lost_original` says what has become of the own file that the content is read from, if it is not what it
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
-    that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
+    that is here and has them. The record may state the length too.
+    `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
     at `url`. `page_text` is its readable text, on its author's own machines. `from_feed`: it is an entry of
     a feed, with so many `enclosures` to download. `document_text` is the text that was extracted from a
     document, or its beginning if `document_cut`. `missing_text` says why some or all of it is missing.
@@ -402,6 +413,14 @@ class ItemDetail:
     """The title of the feed whose entry it is."""
     spoken: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
     """The words of a recording or a transcript. Faces show them in place of `document_text`."""
+    recordings: tuple[Recording, ...] = field(default=(), kw_only=True)
+    """The item itself, those that it transcribes, or those that were downloaded for this entry of a feed."""
+    transcripts: tuple[Reference, ...] = field(default=(), kw_only=True)
+    """Likewise, with their file names as titles. `spoken` is from the first one that is on this machine."""
+    episode: str | None = field(default=None, kw_only=True)
+    """The entry of a feed for which this recording or transcript was downloaded."""
+    offers_transcript: bool = field(default=False, kw_only=True)
+    """The feed has a transcript of this entry that is not downloaded."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -308,6 +308,7 @@ _ITEM_FIELDS = {
     "copied": _Field(_read_true),
     "onward": _Field(_read_true, is_repeated=True),
     "feed": _Field(_added(Fields.text, limits.NAME_BYTES), is_repeated=True),
+    "duration": _Field(read_time),
     "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
 }
 """One row for each attribute of `Item` but the title. Its default there stands for an absent field."""

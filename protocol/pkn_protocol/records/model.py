@@ -109,6 +109,8 @@ class Item:
     """This question passes on the one in `derived_from`."""
     feed: str | None = None
     """The title of the feed whose entry this private bookmark is."""
+    duration: int | None = None
+    """The length of a recording or film in ms, for readers who lack its content."""
 
 
 @value_class

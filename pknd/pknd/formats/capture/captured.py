@@ -50,6 +50,7 @@ class Captured:
     lang: str | None = None
     audience: str | None = None  # The widest audience that the text itself allows.
     dated: int | None = None
+    duration_ms: int | None = None
     url: str | None = None
     links: tuple[str, ...] = ()  # As written in the text.
     stated_title: str | None = None  # The title in the front matter.

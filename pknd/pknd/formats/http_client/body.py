@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Awaitable, Callable
 
 import aiohttp
+
+from pknd.formats.http_client.ranges import Sink, check_rest, version_of
 
 _CHUNK_BYTES = 64 * 1024
 PACKED = "gzip"
@@ -13,8 +14,6 @@ PACKED = "gzip"
 _PACKED_NAMES = frozenset({PACKED, "x-gzip", "deflate"})
 _UNREADABLE = frozenset({"br", "zstd", "compress", "x-compress"})
 """Other names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them."""
-Sink = Callable[[bytes], Awaitable[None]]
-"""Receiver of the parts of a body that is too large for memory."""
 
 
 class TooLong(Exception):
@@ -64,18 +63,22 @@ def _window_bits(encoding: str, first_byte: int) -> int:
 
 
 async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -> None:
-    """Pass on a body of at most so many bytes, which was asked for unpacked.
+    """Pass on a body of at most so many bytes, or its rest. It was asked for unpacked.
 
     Raises:
-        TooLong, BadBody, aiohttp.ClientError
+        TooLong, BadBody, OtherVersion, aiohttp.ClientError
     """
     if (
         encoding := response.headers.get("Content-Encoding", "").strip().lower()
     ) in _PACKED_NAMES | _UNREADABLE:
         raise BadBody(encoding)
-    received = 0
+    if response.status == 206:
+        check_rest(response.headers, sink)
+    else:
+        await sink.restart(version_of(response.headers, response.content_length))
     async for chunk in response.content.iter_any():
-        received += len(chunk)
-        if max(received, response.content_length or 0) > most:
+        if max(sink.received + len(chunk), response.content_length or 0) > most:
             raise TooLong
-        await sink(chunk)
+        await sink.write(chunk)
+    if sink.version is not None and sink.received != sink.version.size:
+        raise aiohttp.ClientPayloadError("the range has another length than it states")

@@ -19,10 +19,11 @@ from pkn_protocol.values import value_class
 from pknd.base.places import Place, place_of_host, place_of_ip
 from pknd.base.sizes import format_size
 from pknd.formats.http_client.authorities import verifying_context
-from pknd.formats.http_client.body import PACKED, BadBody, Sink, TooLong, read_body, stream_body
+from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body, stream_body
 from pknd.formats.http_client.failures import FetchError, broken, refused
 from pknd.formats.http_client.guard import Guard
 from pknd.formats.http_client.proxies import proxy_for
+from pknd.formats.http_client.ranges import OtherVersion, Sink, range_headers
 from pknd.formats.http_client.urls import redirect_target, web_address
 
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
@@ -115,6 +116,7 @@ class HttpClient:
         """Fetch an address that the user typed, or one that was found in a web page or feed of `found_in`.
 
         `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
+        If it has a part of the body, only the rest is asked for.
 
         Raises:
             FetchError: there is no usable answer.
@@ -131,6 +133,10 @@ class HttpClient:
         if validators.last_modified is not None:
             headers["If-Modified-Since"] = validators.last_modified
         try:
+            if sink is not None and (rest := range_headers(sink)):
+                with suppress(OtherVersion):
+                    return await self._follow(url, headers | rest, guard, types, limits, sink)
+                guard = Guard(self._place_of, found_in, self.intranet())
             return await self._follow(url, headers, guard, types, limits, sink)
         except FetchError as error:
             error.is_private = guard.is_private
@@ -233,7 +239,10 @@ async def _read(
     media_type = _plain(response.content_type) or "application/octet-stream"
     data = None
     if response.status != 304:
-        if response.status not in _WITH_CONTENT:
+        is_resumed = "Range" in response.request_info.headers
+        if is_resumed and response.status == 416:
+            raise OtherVersion
+        if response.status not in _WITH_CONTENT and not (is_resumed and response.status == 206):
             raise refused(host, response.status, response.headers)
         if types is not None and media_type not in types:
             raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {media_type}, not a page")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, field
 from typing import Any
 
 from pkn_protocol.values import value_class
@@ -13,6 +13,7 @@ MOST_ENTRIES = 100
 MOST_TEXT_CHARS = 256 * 1024
 """Longest text of an entry; a book in a feed is cut."""
 MOST_ENCLOSURES = 16
+MOST_TRANSCRIPTS = 3
 MOST_TAGS = 32
 MOST_LISTED_FEEDS = 5_000
 _TIME_MOST = 2**48
@@ -40,6 +41,9 @@ class FeedEntry:
     time: int | None = None
     tags: tuple[str, ...] = ()
     enclosures: tuple[Enclosure, ...] = ()
+    # Stored digests of entries are of their `repr`, which must stay as it was.
+    transcripts: tuple[str, ...] = field(default=(), repr=False)
+    """The addresses of its transcripts, the best first."""
 
 
 @value_class
@@ -112,6 +116,7 @@ def _entry(value: object) -> FeedEntry:
         time=time,
         tags=_texts(given["tags"]),
         enclosures=tuple(_enclosure(one) for one in _listed(given["enclosures"], MOST_ENCLOSURES)),
+        transcripts=_texts(given["transcripts"])[:MOST_TRANSCRIPTS],
     )
 
 

@@ -9,6 +9,7 @@ import mimetypes
 import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from time import struct_time
 from typing import Any
 from urllib.parse import urljoin
@@ -22,6 +23,7 @@ from pknd.formats.media.feed_facts import (
     MOST_ENTRIES,
     MOST_TAGS,
     MOST_TEXT_CHARS,
+    MOST_TRANSCRIPTS,
     Enclosure,
     FeedEntry,
     FeedFacts,
@@ -43,6 +45,11 @@ _TAG = re.compile(rb"<!\[CDATA\[.*?(?:\]\]>|\Z)|<!--.*?(?:-->|\Z)|<(/?)[A-Za-z][
 _JSON_VERSION = re.compile(r"(?:https?://)?(?:www\.)?jsonfeed\.org/version/")
 # feedparser takes these for the entry's own.
 _OF_MEDIA = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)>")
+# feedparser keeps only the last element of a name that it does not know, so each gets a name of its own.
+_TRANSCRIPT = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcript\s*>")
+_TRANSCRIPT_NAME = "podcasttranscript"
+_TRANSCRIPT_FORMATS = {"vtt": 0, "srt": 1, "x-subrip": 1}
+"""By the end of their type or address. WebVTT comes first, since it names speakers."""
 _MEDIA_TYPES = {
     **mimetypes.MimeTypes().types_map[True],
     ".m4a": "audio/mp4",
@@ -76,6 +83,7 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
         data = b"</item>".join(entries_xml[:_ENDS_READ] + entries_xml[-_ENDS_READ:])
     _check_depth(data)
     data = _OF_MEDIA.sub(rb"<\1media\2\3>", data)
+    data = _TRANSCRIPT.sub(_numbered, data)
     headers = {"content-location": address, "content-type": "application/xml; charset=utf-8"}
     read = feedparser.parse(
         io.BytesIO(data), response_headers=headers, sanitize_html=False, resolve_relative_uris=False
@@ -89,7 +97,7 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     for time, one in entries:
         entry = _xml_entry(one, time, address, base or address, min(left, MOST_TEXT_CHARS))
         left -= len(entry.text)
-        found.append(entry)
+        found.append(replace(entry, transcripts=_transcripts(one, read.feed.get("language") or "", address)))
     return FeedFacts(True, _title(read.feed), base, tuple(found))
 
 
@@ -126,6 +134,24 @@ def _xml_entry(one: Mapping[str, Any], time: int | None, address: str, base: str
             url or base,
         ),
     )
+
+
+def _numbered(tag: re.Match[bytes]) -> bytes:
+    return b"<%s%d%s/>" % (_TRANSCRIPT_NAME.encode(), tag.start(), tag[1]) if tag[1] else b""
+
+
+def _transcripts(one: Mapping[str, Any], language: str, base: str) -> tuple[str, ...]:
+    """List the addresses of an entry's transcripts with times. Those in the feed's language come first."""
+    ranks = {}
+    for name, stated in one.items():
+        if name.startswith(_TRANSCRIPT_NAME) and isinstance(stated, dict):
+            url = absolute(stated.get("url"), base)
+            kinds = (stated.get("type", "").partition(";")[0], url.partition("?")[0])
+            rank = [_TRANSCRIPT_FORMATS.get(re.split("[/.]", kind.lower())[-1]) for kind in kinds]
+            is_foreign = (stated.get("language") or language)[:2].lower() != language[:2].lower()
+            if url and rank != [None, None]:
+                ranks[url] = is_foreign, rank[0] if rank[0] is not None else rank[1]
+    return tuple(sorted(ranks, key=ranks.__getitem__))[:MOST_TRANSCRIPTS]
 
 
 def _caption(one: Mapping[str, Any], part: str) -> str:

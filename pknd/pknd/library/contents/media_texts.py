@@ -46,6 +46,7 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
         if facts.title and captured.title == captured.name
         else captured.title,
         dated=facts.dated if captured.dated is None else captured.dated,
+        duration_ms=facts.duration_ms,
         text=facts.text or None,
         missing_text=facts.missing_text,
         warnings=tuple(dict.fromkeys((*captured.warnings, *facts.warnings))),

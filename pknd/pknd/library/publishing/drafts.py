@@ -60,6 +60,7 @@ def item_body(fields: Item, captured: Captured, analysed: Analysed, *, payload: 
         sketch=analysed.packed,
         payload=payload,
         links=fields.links[: limits.LINKS],
+        duration=min(captured.duration_ms or fields.duration or 0, limits.TIME_MOST) or None,
         url=captured.url,
         name=clipped(captured.name, limits.NAME_BYTES) if captured.name else None,
     )

@@ -29,12 +29,13 @@ def draft_next(
     """
     body = body_of(base)
     keeps_content = captured.data is None and captured.path is None and body.payload is not None
+    links = origin_of(body) if has_new_text else body.links
     return UnsignedVersion(
         captured,
         base.audience or PUBLIC,
         base.item_id,
         replaces,
-        Item("", links=origin_of(body) if has_new_text else body.links, **repeated_fields(body)),
+        Item("", links=links, duration=body.duration if keeps_content else None, **repeated_fields(body)),
         same_as=base if keeps_content and not has_new_text else None,
         base=base,
         expires=base.expires,

@@ -126,7 +126,7 @@ def detail_of(
         page_markdown=saved.text if saved and saved.is_markdown else None,
         feed=summary.feed,
         has_page=has_page(record),
-        from_feed=summary.feed is not None,
+        from_feed=summary.feed is not None and record.kind != "file",
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=incoming.cuttings,
         annexes=incoming.annexes,

@@ -14,6 +14,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
 from pknd.library.contents.document_excerpts import excerpt_here
+from pknd.library.reading.recordings import episode_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
@@ -75,7 +76,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         have_payload=have,
         sources=holders.of(record.author, have=have),
         dated=record.dated,
-        feed=feed_title(db, record) if record.author == view.me else None,
+        feed=feed_title(db, episode_of(db, held) or record) if record.author == view.me else None,
         has_page=has_page(record),
         verified=True,
         doubted=record.author in view.doubted,

@@ -92,6 +92,9 @@ class Quotes:
         return await asyncio.to_thread(work)
 
     async def _passages(self, item: ItemDetail) -> Passages | None:
+        if item.spoken and item.media_type != "text/markdown":
+            lines = (f"{one.speaker}: {one.text}" if one.speaker else one.text for one in item.spoken)
+            return await asyncio.to_thread(Passages, "\n".join(lines))
         if item.text is None:
             plain = item.document_text or (item.excerpt if item.has_page else "")
             return await asyncio.to_thread(Passages, plain) if plain else None

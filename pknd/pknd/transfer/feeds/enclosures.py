@@ -1,50 +1,65 @@
-"""Recordings and films of entries, downloaded on request as private items."""
+"""Recordings, films and transcripts of entries, downloaded on request as private items."""
 
 from __future__ import annotations
 
 import asyncio
-import shutil
 import sqlite3
 from collections.abc import AsyncGenerator
 from dataclasses import replace
-from pathlib import Path, PurePosixPath
-from typing import BinaryIO
+from pathlib import PurePosixPath
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.feeds import Download
+from pkn_protocol.control.feeds import Download, DownloadRequest
 from pkn_protocol.control.work import Progress
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
-from pknd.formats.capture.captured import ItemKind
+from pknd.base.sizes import rounded_size
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.syntax.encodings import decode_html
+from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import HttpClient, Limits
+from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.reading.recordings import downloads_of, is_transcript
 from pknd.library.references import find_item
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import backlinks
-from pknd.storage.store.sources.feeds import StoredEnclosure, enclosures_of, feed_numbered, feed_of
+from pknd.storage.store.sources.feeds import (
+    StoredEnclosure,
+    digest_of,
+    enclosures_of,
+    feed_numbered,
+    feed_of,
+    transcript_addresses,
+)
+from pknd.transfer.feeds.partial_files import PartialFile
 
 _LIMITS = Limits(most_bytes=4 * 1024**3, seconds=3600)
 """Enough for some hours of film."""
+_TRANSCRIPT_LIMITS = Limits(most_bytes=ANALYSED_TEXT_BYTES)
+_MOST_TRIES = 4
+"""Connections for one request. A further one follows only if the last has brought more of the file."""
 _PROGRESS_SECONDS = 0.25
-_MOST_BACKLINKS = 100
 _SUFFIX_CHARS = 6
 
 
 @value_class
 class _Wanted:
-    """An enclosure of an entry, the network of its feed, and the item of an earlier download."""
+    """The enclosure and transcripts of an entry, the network of its feed, and the earlier downloads."""
 
     entry: Record
     title: str
-    enclosure: StoredEnclosure
+    enclosure: StoredEnclosure | None  # None if only the transcript is wanted
+    transcripts: list[str]
     found_in: Place
     earlier: Record | None
+    earlier_transcript: Record | None
 
 
 class Enclosures:
@@ -56,98 +71,141 @@ class Enclosures:
         self._client = client
         self._folder = env.home / "download"
         self._turn = asyncio.Lock()
-        self._received = 0
+        self._file: PartialFile | None = None
 
-    async def download(self, ref: str, number: int) -> AsyncGenerator[Progress | Download, None]:
-        """Download an enclosure, unless it is here. Its item links to the entry, and expires with it.
+    async def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
+        """Download an enclosure and its transcript, unless they are here.
+
+        Their items link to the entry, and expire with it.
 
         Raises:
             DomainError: the entry has no such enclosure, the site does not give it, or there is no room.
         """
         async with self._turn:
-            wanted = await self._env.store.read(lambda db: _wanted(db, ref, number, self._client.intranet()))
-            record = wanted.earlier
-            if record is None:
-                self._received = 0
-                work = asyncio.ensure_future(self._fetch(wanted))
-                try:
-                    while not work.done():
-                        yield Progress(self._received, max(wanted.enclosure.size, self._received))
-                        await asyncio.wait([work], timeout=_PROGRESS_SECONDS)
-                    record = work.result()
-                finally:
-                    work.cancel()
-                    await asyncio.gather(work, return_exceptions=True)
-                    await asyncio.to_thread(shutil.rmtree, self._folder, ignore_errors=True)
-        payload = record.body.payload if isinstance(record.body, Item) else None
-        yield Download(cid_text(record.item_id), wanted.title, 0 if payload is None else payload.size)
+            wanted = await self._env.store.read(lambda db: _wanted(db, request, self._client.intranet()))
+            self._file, work = None, asyncio.ensure_future(self._download(wanted))
+            try:
+                while not work.done():
+                    yield self._progress(wanted)
+                    await asyncio.wait([work], timeout=_PROGRESS_SECONDS)
+                done = work.result()
+            finally:
+                work.cancel()
+                await asyncio.gather(work, return_exceptions=True)
+        yield done
 
-    async def _fetch(self, wanted: _Wanted) -> Record:
-        url = web_address(wanted.enclosure.url)
+    def _progress(self, wanted: _Wanted) -> Progress:
+        file, stated = self._file, wanted.enclosure.size if wanted.enclosure else 0
+        received = file.received if file else 0
+        return Progress(received, max(file.version.size if file and file.version else stated, received))
+
+    async def _download(self, wanted: _Wanted) -> Download:
+        warnings = []
+        if wanted.enclosure is None:
+            record = wanted.earlier_transcript or await self._fetch_transcript(wanted)
+        else:
+            record = wanted.earlier or await self._fetch(wanted, wanted.enclosure)
+            try:
+                if wanted.transcripts and not wanted.earlier_transcript:
+                    await self._fetch_transcript(wanted)
+            except DomainError as error:
+                warnings.append(f"its transcript is missing: {error.message}")
+        payload = body_of(record).payload
+        return Download(
+            cid_text(record.item_id), wanted.title, payload.size if payload else 0, tuple(warnings)
+        )
+
+    async def _fetch(self, wanted: _Wanted, enclosure: StoredEnclosure) -> Record:
+        url = web_address(enclosure.url)
         suffix = "".join(filter(str.isalnum, PurePosixPath(url.path).suffix))[:_SUFFIX_CHARS]
-        path = self._folder / f"enclosure.{suffix or 'bin'}"
-        with await asyncio.to_thread(_create, path) as file:
-            answer = await self._client.fetch(
-                wanted.enclosure.url,
-                limits=_LIMITS,
-                found_in=wanted.found_in,
-                sink=lambda part: asyncio.to_thread(self._write, file, part),
+        path = self._folder / digest_of(enclosure.url).hex() / f"enclosure.{suffix or 'bin'}"
+        self._file = file = await asyncio.to_thread(PartialFile, path, self._publisher.check_bytes)
+        try:
+            try:
+                media_type = await self._receive(enclosure.url, wanted.found_in, file)
+            finally:
+                await asyncio.to_thread(file.close)
+            if media_type == "text/html" or not file.received:
+                problem = f"{url.host} did not send the recording"
+                raise DomainError(ErrorCode.NOT_CAPTURED, problem, "open its link in a browser")
+            captured = replace(await asyncio.to_thread(capture_file, path), is_copied=True)
+            return await self._publish(wanted, captured, wanted.title, _file_name(enclosure))
+        finally:
+            if file.version is None or not 0 < file.received < file.version.size:
+                await asyncio.to_thread(file.discard)
+
+    async def _receive(self, url: str, found_in: Place, file: PartialFile) -> str:
+        """Fill a file, and return the media type that its server states."""
+        tries = 0
+        while True:
+            before, tries = file.received, tries + 1
+            try:
+                return (
+                    await self._client.fetch(url, limits=_LIMITS, found_in=found_in, sink=file)
+                ).media_type
+            except FetchError as error:
+                if file.version is None or not file.received or error.code == ErrorCode.TOO_LARGE:
+                    raise
+                if file.received <= before or tries == _MOST_TRIES:
+                    kept = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
+                    hint = f"download it again to go on; {kept} are kept"
+                    raise DomainError(error.code, error.message, hint) from error
+
+    async def _fetch_transcript(self, wanted: _Wanted) -> Record:
+        """Publish the first transcript that can be read, or raise the error of the last."""
+        title = body_of(wanted.entry).title
+        problem = DomainError(ErrorCode.CONFLICT, f'the feed has no .vtt or .srt transcript of "{title}"')
+        for url in wanted.transcripts:
+            try:
+                answer = await self._client.fetch(url, limits=_TRANSCRIPT_LIMITS, found_in=wanted.found_in)
+            except DomainError as error:
+                problem = error
+                continue
+            text = await asyncio.to_thread(decode_html, answer.data or b"", answer.charset)
+            if await asyncio.to_thread(read_transcript, text, "text/plain"):
+                data = text.encode("utf-8", "replace")
+                captured = Captured(ItemKind.FILE, title, "text/plain", text, data=data, size=len(data))
+                name = "transcript.vtt" if text.lstrip().startswith("WEBVTT") else "transcript.srt"
+                return await self._publish(wanted, captured, title, name)
+            problem = DomainError(
+                ErrorCode.NOT_CAPTURED, f"{web_address(url).host} did not send a transcript"
             )
-        if answer.media_type == "text/html" or not self._received:
-            raise DomainError(
-                ErrorCode.NOT_CAPTURED, f"{url.host} did not send the recording", "open its link in a browser"
-            )
-        captured = await asyncio.to_thread(capture_file, path)
-        name = _file_name(wanted.enclosure)
-        captured = replace(
-            captured,
-            kind=ItemKind.FILE,
-            title=wanted.title,
-            name=name,
-            is_copied=True,
-        )
-        draft = UnsignedVersion(captured, PRIVATE, expires=wanted.entry.expires).stating(
-            links=(wanted.entry.item_id,)
-        )
-        [made] = await self._publisher.publish([draft])
+        raise problem
+
+    async def _publish(self, wanted: _Wanted, captured: Captured, title: str, name: str) -> Record:
+        captured = replace(captured, kind=ItemKind.FILE, title=title, name=name)
+        draft = UnsignedVersion(captured, PRIVATE, expires=wanted.entry.expires)
+        [made] = await self._publisher.publish([draft.stating(links=(wanted.entry.item_id,))])
         return made.record
-
-    def _write(self, file: BinaryIO, part: bytes) -> None:
-        self._received += len(part)
-        # The store will need as much again.
-        self._publisher.check_bytes(self._received)
-        file.write(part)
-
-
-def _create(path: Path) -> BinaryIO:
-    path.parent.mkdir(mode=0o700, exist_ok=True)
-    return path.open("wb")
 
 
 def _file_name(enclosure: StoredEnclosure) -> str:
     return web_address(enclosure.url).name[-100:] or "enclosure"
 
 
-def _wanted(db: sqlite3.Connection, ref: str, number: int, intranet: tuple[str, ...]) -> _Wanted:
-    entry = find_item(db, ref).record
-    title = entry.body.title if isinstance(entry.body, Item) else ref
-    found = enclosures_of(db, entry.item_id)
-    if not 1 <= number <= len(found):
+def _wanted(db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[str, ...]) -> _Wanted:
+    entry, number = find_item(db, request.item).record, request.number
+    title, found = body_of(entry).title, enclosures_of(db, entry.item_id)
+    if not (request.transcript or 1 <= number <= len(found)):
         raise DomainError(
             ErrorCode.CONFLICT,
             f'"{title}" has no recording' + (f" number {number}" if found else ""),
             f"give a number up to {len(found)}" if found else "name an entry of a podcast",
         )
-    enclosure, named = found[number - 1], feed_of(db, entry.item_id)
-    title = title if len(found) == 1 else f"{title} ({number})"
+    named, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
     feed = None if named is None else feed_numbered(db, named[0])
     # A feed of the internet must not send the daemon into the user's network.
     place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "", intranet)
-    earlier = (
-        one.record
-        for one in backlinks(db, entry.item_id, most=_MOST_BACKLINKS)
-        if one.record.author == entry.author
-        and isinstance(item := one.record.body, Item)
-        and (item.title, item.name) == (title, _file_name(enclosure))
+    enclosure, earlier = None if request.transcript else found[number - 1], None
+    if enclosure is not None:
+        # The feed may have changed the entry's title since.
+        suffix = "" if len(found) == 1 else f" ({number})"
+        title, name = title + suffix, _file_name(enclosure)
+        files = ((one.record, body_of(one.record)) for one in downloads)
+        earlier = next(
+            (one for one, item in files if item.name == name and item.title.endswith(suffix)), None
+        )
+    transcript = next((one.record for one in downloads if is_transcript(one)), None)
+    return _Wanted(
+        entry, title, enclosure, transcript_addresses(db, entry.item_id), place, earlier, transcript
     )
-    return _Wanted(entry, title, enclosure, place, next(earlier, None))

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import field, replace
 from urllib.parse import urlsplit
 
 from pkn_protocol.records import limits
@@ -39,6 +39,7 @@ from pknd.storage.store.sources.feeds import (
     note_listed,
     put_enclosures,
     put_entries,
+    put_transcript_addresses,
     rename_entries,
 )
 from pknd.transfer.feeds.identity import held_copy, is_unchanged, keyed, listed_entries
@@ -70,6 +71,8 @@ class Plan:
     listed: frozenset[bytes] = frozenset()
     renamed: tuple[tuple[bytes, bytes], ...] = ()
     enclosures: tuple[tuple[Cid, tuple[Enclosure, ...]], ...] = ()  # of known entries
+    transcripts: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict)
+    """Their addresses for all listed entries, since a transcript often comes days later."""
 
     @property
     def new(self) -> int:
@@ -125,7 +128,8 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         )
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
-    return Plan(tuple(write), tuple(known), frozenset(listed), renamed, tuple(enclosures))
+    transcripts = {guid: one.entry.transcripts for guid, (one, _) in listed.items()}
+    return Plan(tuple(write), tuple(known), frozenset(listed), renamed, tuple(enclosures), transcripts)
 
 
 def remember(
@@ -137,6 +141,7 @@ def remember(
         rename_entries(db, feed, plan.renamed)
         put_entries(db, [*plan.known, *_written(plan.write, made)])
         note_listed(db, feed, plan.listed, now=now)
+        put_transcript_addresses(db, feed, plan.transcripts)
         written = ((new.record.item_id, one.enclosures) for one, new in zip(plan.write, made, strict=True))
         for item, parts in (*plan.enclosures, *written):
             put_enclosures(db, item, [StoredEnclosure(one.url, one.media_type, one.size) for one in parts])

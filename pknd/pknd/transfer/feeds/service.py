@@ -40,9 +40,10 @@ from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.deleting.service import Deleting
 from pknd.library.news.service import NewsFeed
+from pknd.library.reading.recordings import downloads_of, is_recording
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
@@ -138,7 +139,9 @@ class FeedService:
         def work(db: sqlite3.Connection) -> Entries:
             rows = [row for row in self._rows(db, wanted.feed) if row[2] or not wanted.unread]
             shown = (
-                Entry(summary(db, held), bool(is_unread), len(enclosures_of(db, item)))
+                Entry(
+                    summary(db, held), bool(is_unread), len(enclosures_of(db, item)), _is_downloaded(db, held)
+                )
                 for row, item, is_unread in rows[wanted.offset : wanted.offset + wanted.limit]
                 if (held := get_row(db, row))
             )
@@ -222,7 +225,7 @@ class FeedService:
 
     def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
         """Download the recording of an entry."""
-        return self._enclosures.download(request.item, request.number)
+        return self._enclosures.download(request)
 
     async def exported(self) -> FeedList:
         """Write the feeds as an OPML file."""
@@ -317,6 +320,10 @@ class FeedService:
 
 _OVER = Looked(StoredFeed(0, ""))
 """Stands behind the last feed of a refresh."""
+
+
+def _is_downloaded(db: sqlite3.Connection, entry: Held) -> bool:
+    return any(map(is_recording, downloads_of(db, entry.record)))
 
 
 def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:

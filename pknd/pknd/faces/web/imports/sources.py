@@ -9,6 +9,7 @@ from contextlib import aclosing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, TypeVar
+from urllib.parse import quote
 
 from aiohttp import web
 
@@ -162,9 +163,17 @@ async def _opml(request: web.Request) -> web.Response:
 
 async def _download(request: web.Request) -> web.Response:
     face = request.app[FACE]
-    number = field(await face.form(request), "number")[:_MOST_DIGITS]
-    wanted = DownloadRequest(request.match_info["item"], int(number) if number.isdecimal() else 1)
-    return go_to(f"/items/{(await _summary(face.transfer.feeds.download(wanted))).item}")
+    fields, entry = await face.form(request), request.match_info["item"]
+    number = field(fields, "number")[:_MOST_DIGITS]
+    wanted = DownloadRequest(entry, int(number) if number.isdecimal() else 1, "transcript" in fields)
+    done = await _summary(face.transfer.feeds.download(wanted))
+    # A recording or transcript leads on to its episode.
+    address = f"/items/{done.item}"
+    return (
+        face.saved(request, f"/items/{quote(entry, safe='')}", done.warnings)
+        if done.warnings
+        else go_to(address)
+    )
 
 
 async def _folders(request: web.Request, **told: Any) -> web.Response:

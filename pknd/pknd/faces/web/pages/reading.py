@@ -16,13 +16,14 @@ from pknd.faces.web.common.paging import Paging, asked_page
 from pknd.faces.web.common.trees import tree_around
 from pknd.faces.web.common.usual_readers import usual_readers
 from pknd.faces.web.common.words import measures, telling_tags
-from pknd.faces.web.face import FACE, REVISION, Face, digest
+from pknd.faces.web.face import FACE, REVISION, Face, digest, go_to
 from pknd.faces.web.news.inbox import read_entries
 from pknd.faces.web.news.watching import page_bell
 from pknd.faces.web.pages import documents
 from pknd.faces.web.pages.differences import suggested_places
-from pknd.faces.web.pages.formatted import formatted, formatted_web_page
+from pknd.faces.web.pages.formatted import Formatted, formatted, formatted_web_page
 from pknd.faces.web.pages.linked_texts import CommentLinks
+from pknd.faces.web.pages.players import with_players
 from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
 from pknd.library.links.resolved import PICTURES, player_of
@@ -67,6 +68,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
             raise
         return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
+    if detail.episode and not (request.query or detail.comment_count or detail.trashed):
+        return go_to(f"/items/{detail.episode}")
     near = await face.speakers_of(detail)
     by = near.by_id(
         detail.author,
@@ -76,7 +79,11 @@ async def _item(request: web.Request) -> web.StreamResponse:
     )
     has_changed = await note_read(request, detail)
     document = await documents.document_of(face, detail)
-    text = document.text or await formatted(face, detail, has_byline=True)
+    if detail.spoken and detail.media_type == "text/plain":
+        text = Formatted()
+    else:
+        text = document.text or await formatted(face, detail, has_byline=True)
+        text = Formatted(await with_players(face, detail, text.html), text.contents)
     digests, stages = _digests(detail), await face.network.deliveries.of_page(detail)
     writers = _writers(face, detail)
     suggests = any(one.suggestion for one in detail.comments)
@@ -108,7 +115,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         beside=await _beside(face, detail, ref),
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
-        player=player_of(detail.media_type),
+        players=[(one, player_of(one.media_type)) for one in detail.recordings],
         stages=stages,
         writers=writers,
         digest=digest((digests, stages, writers)),
@@ -163,7 +170,8 @@ def _digests(item: ItemDetail) -> tuple[str, str, str]:
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
         digest((item.comments, item.comment_count, item.verdicts, item.sign_offs)),
-        digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by)),
+        digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by))
+        + digest((item.recordings, item.transcripts, len(item.spoken))),
     )
 
 

@@ -207,6 +207,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         result.hits if result is not None else () if listed is None else listed.items
     )
     found = [one for one in found if wanted.kind != _TEXT or one.kind in _TEXT_KINDS]
+    found = _without_episode_files(found)
     asked = sorted(
         {face.social.people.view.called(one.peer.author) for one in peers.values()}
         - set(result.unasked if result else ())
@@ -296,6 +297,18 @@ async def _with_few_pictures(
     pictures = [one for one in hits if _is_picture(one)][: max(_PICTURES, ask.limit - len(texts))]
     shown = (*texts[: ask.limit - len(pictures)], *pictures)
     return replace(result, hits=shown), len(shown) < len(hits)
+
+
+def _without_episode_files(found: Sequence[ItemSummary]) -> list[ItemSummary]:
+    """Leave out an episode's files beside its entry, unless their own words match. All open one page."""
+    entries = {(one.feed, one.title) for one in found if one.feed and one.kind != "file"}
+    return [
+        one
+        for one in found
+        if one.kind != "file"
+        or (one.feed, one.title) not in entries
+        or (isinstance(one, Hit) and one.passage)
+    ]
 
 
 def _is_picture(hit: Hit) -> bool:

@@ -34,7 +34,7 @@ from pknd.storage.store.sources.source_files import forget_sources
 
 SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
-    *("feed", "feed_entry", "feed_twin"),
+    *("feed", "feed_entry", "feed_twin", "feed_transcript"),
     *("enclosure", "served_feed", "web_page", "former_member", "listed_record"),
     *("mailbox", "supplied"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),

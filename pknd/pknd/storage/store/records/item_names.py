@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.targets import former_names, name_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
@@ -34,6 +35,22 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
         rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
         rows += [(name, row, False, folder) for name in former_names(item.formerly)]
     insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
+
+
+def files_beside(db: sqlite3.Connection, item: Cid, beginning: str) -> list[Held]:
+    """List the current files in an item's folder that have its readers, by the `beginning` of a `name_key`.
+
+    Outside a circle the folder is the owner's, so nobody can put a file beside another person's.
+    """
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
+        f" CROSS JOIN {NAMED} CROSS JOIN item_state AS other ON other.record = record.rowid"
+        " WHERE own.item = ? AND own.live AND item_name.name > ?2 AND item_name.name < ?2 || char(1114111)"
+        f" AND is_file AND {VISIBLE} AND other.live AND other.folder = own.folder"
+        " AND record.audience IS lead.audience AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
+        (item, beginning, MOST_NAMESAKES),
+    )
+    return [held_of_row(row) for row in rows]
 
 
 def folder_key(path: str | None) -> str:

@@ -10,6 +10,7 @@ import sqlite3
 import unicodedata
 from collections.abc import Sequence
 
+from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.batches import BATCH_BYTES, batch_of
@@ -56,7 +57,7 @@ class Place:
 
 
 def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
-    """Read an item's place. Bookmarks and questions have none until they are put into a folder."""
+    """Read an item's place. Bookmarks, questions and episodes have none until they are put into a folder."""
     row = db.execute(
         "SELECT owner, circle, folder, filed, attached FROM item_state WHERE item = ? AND folder NOT NULL",
         (item,),
@@ -195,7 +196,8 @@ def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
     is_front = called in FRONT_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
     front = f"{FRONT}{bool(state.circle):d}{FRONT_NAMES.index(called)}{state.begun:015}" if is_front else ""
-    has_folder = bool(state.heads) and (path is not None or state.kind not in ("bookmark", "question"))
+    is_loose = state.kind in ("bookmark", "question") or _is_episode_file(state, item)
+    has_folder = bool(state.heads) and (path is not None or not is_loose)
     return (
         row,
         state.item,
@@ -213,6 +215,14 @@ def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
         state.trash.time if state.is_trashed and not state.ended else None,
         state.ended,
     )
+
+
+def _is_episode_file(state: ItemState, item: Item) -> bool:
+    """Tell whether a file was downloaded for an entry of a feed. Other recordings link to nothing."""
+    if (state.kind, state.audience, len(item.links)) != ("file", "private", 1):
+        return False
+    is_played = _has_type(item, "audio/") or _has_type(item, "video/")
+    return is_played or suffix_of(item.name or "") in TRANSCRIPT_SUFFIXES
 
 
 def _has_type(item: Item, beginning: str) -> bool:

@@ -123,6 +123,12 @@ def _reread_office_file(db: sqlite3.Connection, held: Held) -> None:
         _mark_unread(db, held, outdated=True)
 
 
+def _reread_transcript(db: sqlite3.Connection, held: Held) -> None:
+    body = held.record.body
+    if isinstance(body, Item) and ("->" in body.excerpt or "WEBVTT" in body.excerpt):
+        _mark_unread(db, held, outdated=True)
+
+
 def _stem_again(db: sqlite3.Connection, held: Held) -> None:
     if isinstance(body := held.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
         _mark_unread(db, held, outdated=True)
@@ -186,7 +192,7 @@ _ONCE = "SELECT 1 << 62"
 _WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
-    # These four mark texts for the background reader.
+    # These five mark texts for the background reader.
     "web_pages": Recomputation(
         _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
     ),
@@ -195,6 +201,7 @@ RECOMPUTATIONS = {
     "office_texts": Recomputation(
         "SELECT doc FROM document_text UNION SELECT doc FROM whole_document", _each(_reread_office_file)
     ),
+    "transcripts": Recomputation("SELECT doc FROM whole_document", _each(_reread_transcript)),
     "documents": Recomputation(f"{_RECORDS} head AND shown", _index_documents),
     "item_parts": Recomputation(
         f"{_RECORDS} kind IN ({ITEM_KIND_LIST}) EXCEPT SELECT record FROM version WHERE NOT is_distinct",
@@ -205,6 +212,10 @@ RECOMPUTATIONS = {
     ),
     "item_states": Recomputation(
         f"SELECT max(rowid) {_WITH_HISTORY} GROUP BY item",
+        _each(lambda db, held: refresh_item(db, held.record.item_id)),
+    ),
+    "episode_files": Recomputation(
+        f"{_RECORDS} kind = 'file' AND audience = 'private' AND head AND rowid IN (SELECT record FROM link)",
         _each(lambda db, held: refresh_item(db, held.record.item_id)),
     ),
     "remarks": Recomputation(

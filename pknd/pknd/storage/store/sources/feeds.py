@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import blake2b
 from typing import Any
 
@@ -27,6 +27,7 @@ IS_TOUCHED = (
     f" AND +author = {OWNER_SQL} AND (+kind <> 'bookmark' OR expires IS NULL))"
 )
 """SQL for an entry that the user has edited, remarked on or deleted."""
+_IS_LOST = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
@@ -259,12 +260,26 @@ def enclosures_of(db: sqlite3.Connection, item: Cid) -> list[StoredEnclosure]:
     return [StoredEnclosure(*row) for row in rows]
 
 
-def forget_lost_enclosures(db: sqlite3.Connection) -> None:
-    """Forget the enclosures and twins that are no longer here."""
-    db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
-    db.execute(
-        "DELETE FROM enclosure WHERE NOT EXISTS (SELECT 1 FROM record WHERE record.item = enclosure.item)"
+def put_transcript_addresses(
+    db: sqlite3.Connection, feed: int, stated: Mapping[bytes, Sequence[str]]
+) -> None:
+    """Note the addresses of the transcripts of a feed's entries, which are named by their keys."""
+    db.executemany(
+        "REPLACE INTO feed_transcript SELECT item, ? FROM feed_entry WHERE feed = ? AND guid = ?",
+        [(json.dumps(urls), feed, guid) for guid, urls in stated.items() if urls],
     )
+
+
+def transcript_addresses(db: sqlite3.Connection, item: Cid) -> list[str]:
+    row = db.execute("SELECT urls FROM feed_transcript WHERE item = ?", (item,)).fetchone()
+    return [] if row is None else list(json.loads(row[0]))
+
+
+def forget_lost_enclosures(db: sqlite3.Connection) -> None:
+    """Forget the enclosures, transcripts and twins that are no longer here."""
+    db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
+    for table in ("enclosure", "feed_transcript"):
+        db.execute(f"DELETE FROM {table} AS own WHERE {_IS_LOST}")  # noqa: S608
 
 
 def _feed(row: Any) -> StoredFeed:

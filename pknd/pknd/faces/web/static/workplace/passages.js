@@ -1,5 +1,5 @@
 // The words of the text without white space, as pknd/formats/html/passages.py reads them, and links to some of them.
-const FOREIGN = "button, form, .thread, .embed, .missing-picture, .diagram-source";
+const FOREIGN = "button, form, .thread, .embed, .missing-picture, .diagram-source, .spoken a";
 const CONTEXT = 24;
 /** Fewer characters may well stand in an unrelated sentence. */
 const DISTINCT = 32;

@@ -1,0 +1,66 @@
+"""The part of a body that has been received, from which a broken download goes on (RFC 9110, 14)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Protocol
+
+from pkn_protocol.values import value_class
+
+_RANGE = re.compile(r"bytes (\d{1,18})-(\d{1,18})/(\d{1,18})")
+_VALIDATOR_CHARS = 1024
+
+
+@value_class
+class Version:
+    """The version of a body: its strong ETag or else its date, and its length."""
+
+    validator: str
+    size: int
+
+
+class Sink(Protocol):
+    """Receiver of a body that is too large for memory. It holds the first `received` bytes of `version`."""
+
+    received: int
+    version: Version | None
+
+    async def restart(self, version: Version | None) -> None:
+        """Drop all bytes, since a whole body follows."""
+
+    async def write(self, part: bytes) -> None: ...
+
+
+class OtherVersion(Exception):
+    """The server has sent a range that does not continue the received bytes."""
+
+
+def range_headers(sink: Sink) -> dict[str, str]:
+    if sink.version is None or not sink.received:
+        return {}
+    return {"Range": f"bytes={sink.received}-", "If-Range": sink.version.validator}
+
+
+def version_of(headers: Mapping[str, str], size: int | None) -> Version | None:
+    """Name the version of a whole body. Return None if its parts could not be told from another's."""
+    etag = headers.get("ETag", "")
+    validator = etag if etag and not etag.startswith("W/") else headers.get("Last-Modified", "")
+    is_plain = validator.isascii() and validator.isprintable() and len(validator) <= _VALIDATOR_CHARS
+    return Version(validator, size) if validator and is_plain and size else None
+
+
+def check_rest(headers: Mapping[str, str], sink: Sink) -> None:
+    """Check that a range is the rest of the sink's version. Some servers ignore `If-Range`.
+
+    Raises:
+        OtherVersion: it is not.
+    """
+    stated, version = _RANGE.fullmatch(headers.get("Content-Range", "")), sink.version
+    if stated is None or version is None:
+        raise OtherVersion
+    first, last, size = map(int, stated.groups())
+    # The answer may leave out a date that the request had.
+    is_same = version_of(headers, size) in (version, None)
+    if not is_same or (first, last + 1, size) != (sink.received, version.size, version.size):
+        raise OtherVersion

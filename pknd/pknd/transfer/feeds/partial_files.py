@@ -1,0 +1,89 @@
+"""Downloads in progress, on disk, so that one that broke off goes on, also after a restart."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shutil
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from pknd.base.disk import replace_file
+from pknd.formats.http_client.ranges import Version
+
+_MOST_KEPT = 3
+"""Unfinished downloads that stay on disk. Each may have gigabytes."""
+_NOTED_BYTES = 8 * 1024 * 1024
+"""A crash loses at most this much of a download."""
+
+
+class PartialFile:
+    """The `Sink` of one download, in a folder of its own. `check_room` raises if the disk is too full."""
+
+    def __init__(self, path: Path, check_room: Callable[[int], None]) -> None:
+        """Take up an earlier download into `path`, if there is one. Blocking."""
+        self.path, self._about, self._check_room = path, path.with_name("version"), check_room
+        self.received = 0
+        self.version: Version | None = None
+        path.parent.parent.mkdir(mode=0o700, exist_ok=True)
+        others = sorted(set(path.parent.parent.iterdir()) - {path.parent}, key=os.path.getmtime, reverse=True)
+        for old in others[_MOST_KEPT - 1 :]:
+            _delete(old)
+        path.parent.mkdir(exist_ok=True)
+        # Without a readable note the download begins again.
+        with suppress(FileNotFoundError, ValueError):
+            match json.loads(self._about.read_bytes()):
+                case [str(validator), int(size), int(received)] if 0 < received <= path.stat().st_size:
+                    self.version, self.received = Version(validator, size), received
+        self._file = path.open("ab")
+        self._file.truncate(self.received)
+        self._noted = self.received
+        self._writing = threading.Lock()  # A cancelled write goes on in its thread.
+
+    async def restart(self, version: Version | None) -> None:
+        await asyncio.to_thread(self._about.unlink, missing_ok=True)
+        await asyncio.to_thread(self._file.truncate, 0)
+        self.version, self.received, self._noted = version, 0, 0
+
+    async def write(self, part: bytes) -> None:
+        await asyncio.to_thread(self._write, part)
+
+    def _write(self, part: bytes) -> None:
+        with self._writing:
+            # The store will need as much again.
+            self._check_room(self.received + len(part))
+            self._file.write(part)
+            self.received += len(part)
+            if self.received - self._noted >= _NOTED_BYTES:
+                self._note()
+
+    def _note(self) -> None:
+        """Record how much is safe on disk. After a power cut a file may end in zeros."""
+        if self.version is not None:
+            self._file.flush()
+            os.fsync(self._file.fileno())
+            noted = [self.version.validator, self.version.size, self.received]
+            replace_file(self._about, json.dumps(noted).encode())
+        self._noted = self.received
+
+    def close(self) -> None:
+        """Close the file, so that a later download can go on from it. Blocking."""
+        with self._writing, self._file:
+            self._note()
+
+    def discard(self) -> None:
+        """Delete the closed file, and the folder of all downloads if it was the last. Blocking."""
+        _delete(self.path.parent)
+        if not any(self.path.parent.parent.iterdir()):
+            self.path.parent.parent.rmdir()
+
+
+def _delete(path: Path) -> None:
+    # Release 0.5 may have left a file here.
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.unlink()

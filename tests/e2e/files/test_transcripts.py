@@ -1,0 +1,153 @@
+"""Transcripts alone and beside their recordings."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.ids import did_key
+from pknd.daemon import Daemon
+from tests.support.authoring import finds, friends, hits, seen
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.inside_node import settle as settle_nodes
+from tests.support.page import Browser, anna, browser
+from tests.support.recordings import VTT, sound
+from tests.support.released import ReleasedNode
+from tests.support.settling import settle
+
+__all__ = ["anna", "browser"]
+
+
+async def publish(
+    daemon: Daemon, path: Path, data: bytes, to: str = "trusted", folder: str | None = None
+) -> str:
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(data)
+    return (await daemon.library.items.publish(PublishRequest(str(path), audience=to, folder=folder))).item
+
+
+async def transcripts(daemon: Daemon, item: str) -> list[str]:
+    await settle()
+    return [one.title for one in (await seen(daemon, item)).transcripts]
+
+
+async def test_a_friend_finds_words_at_their_time(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        words = await publish(ann, tmp_path / "talk.en.vtt", VTT.encode())
+        talk = await publish(ann, tmp_path / "talk.wav", sound())
+        await ann.library.items.edit(talk, EditRequest(title="All hands"))
+        assert await transcripts(ben, talk) == ["talk.en.vtt"]
+        await settle()
+        for daemon in (ann, ben):
+            [hit] = await hits(daemon, '"postpone the launch"')
+            assert (hit.item, hit.seconds, hit.section, hit.fragment) == (words, 120, "2:00", "t=120")
+            assert "-->" not in f"{hit.passage}{hit.excerpt}" and not hit.doubted
+            await finds(daemon, "webvtt 000")
+        recording, transcript = await seen(ben, talk), await seen(ben, words)
+        assert recording.spoken == transcript.spoken and recording.spoken[1].speaker == "Anna"
+        assert (transcript.text, transcript.recordings[0].item) == (VTT, talk)
+        assert recording.duration_ms == 200_000
+        await ben.library.remarks.comment(words, CommentRequest("Why?", quote="Anna: So we agree"))
+
+
+@pytest.mark.slow
+async def test_only_files_with_the_same_readers_folder_and_name_join(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        talk = await publish(ann, tmp_path / "talk.wav", sound(2), "public")
+        await publish(ben, tmp_path / "b" / "talk.vtt", VTT.encode() + b"b", "public")
+        await publish(ann, tmp_path / "talk.part2.vtt", VTT.encode() + b"2", "public")
+        await publish(ann, tmp_path / "talk.de.vtt", VTT.encode() + b"d", "public", "other")
+        words = await publish(ann, tmp_path / "Talk.srt", VTT.encode(), "private")
+        assert await transcripts(ann, talk) == [] and not (await seen(ann, words)).recordings
+
+        async def give(item: str, audience: str) -> str:
+            changed = await ann.library.readers.change(item, ReadersRequest(audience, confirmed=True))
+            assert changed.published is not None
+            return changed.published.item
+
+        words = await give(words, "public")
+        assert await transcripts(ben, talk) == ["Talk.srt"]
+        talk = await give(talk, "trusted")
+        assert await transcripts(ben, talk) == [] and not (await seen(ben, words)).recordings
+        await give(words, "trusted")
+        assert await transcripts(ben, talk) == ["Talk.srt"]
+        await publish(ann, tmp_path / "b" / "talk.wav", sound(3))
+        assert await transcripts(ann, talk) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "latin-1"])
+async def test_other_encodings_are_read(tmp_path: Path, encoding: str) -> None:
+    async with Inside("Ann", tmp_path).running() as ann:
+        await publish(ann, tmp_path / "talk.vtt", VTT.replace("\n", "\r\n").encode(encoding))
+        assert [hit.seconds for hit in await hits(ann, "köln")] == [165]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["import", "follow"])
+def test_a_folder_brings_both(tmp_path: Path, command: str) -> None:
+    for year in ("2025", "2026"):
+        (folder := tmp_path / "talks" / year).mkdir(parents=True)
+        (folder / "talk.wav").write_bytes(sound(int(year[-1])))
+        (folder / "talk.en.vtt").write_text(VTT.replace("kites", f"kites{year}"), "utf-8")
+    with running(node := InsideNode("Anna", tmp_path)):
+        node.pkn("circle", "new", "aero")
+        node.pkn(command, "--yes", "--to", "aero", str(tmp_path / "talks"))
+        settle_nodes()
+        for year in ("2025", "2026"):
+            hit = node.query(f"kites{year}")[0]
+            [recording] = node.pkn("show", hit["item"])["recordings"]
+            assert node.pkn("show", recording["item"])["duration_ms"] == 1000 * int(year[-1])
+        assert "[2:00] Anna: So we agree" in node.run("show", recording["item"]).stdout
+        assert "00:02:45.000 -->" in node.run("show", hit["item"]).stdout
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+def test_a_released_friend_believes_it_and_an_old_home_reads_it_again(tmp_path: Path) -> None:
+    old, ben = ReleasedNode("Anna", tmp_path, "0.5.0"), InsideNode("Ben", tmp_path)
+    (path := tmp_path / "talk.vtt").write_text(VTT, "utf-8")
+    (other := tmp_path / "other.vtt").write_text(VTT.replace("postpone", "cancel"), "utf-8")
+    (talk := tmp_path / "talk.wav").write_bytes(sound(2))
+    with running(old, ben):
+        trust_each_other(old, ben)
+        ben.connect(old)
+        item = old.pkn("publish", str(path), "--to", "trusted")["item"]
+        old.pkn("publish", str(talk), "--to", "trusted")
+        for file in (other, talk):
+            ben.pkn("publish", str(file), "--to", "trusted")
+        wait_for("the text", lambda: any("-->" in (one["passage"] or "") for one in old.query("cancel")))
+        wait_for("its words", lambda: not old.asked_of_disk("SELECT 1 FROM unread_document"))
+        wait_for("the recording", lambda: old.titles("talk.wav").count("talk.wav") == 2)
+        assert not old.query("cancel")[0]["doubted"]
+    with running(node := InsideNode("Anna", tmp_path)):
+        settle_nodes()
+        [hit] = node.query('"postpone the launch"')
+        assert (hit["item"], hit["seconds"], hit["excerpt"][:12]) == (item, 120, "Good morning")
+        assert node.pkn("show", item)["recordings"] and not node.query("webvtt")
+        assert node.pkn("publish", str(path))["unchanged"]
+
+
+async def test_a_film_that_is_elsewhere_shows_its_length(
+    tmp_path: Path, anna: Inside, browser: Browser
+) -> None:
+    async with Inside("Ben", tmp_path).running() as ben:
+        for one, other in ((anna.daemon, ben), (ben, anna.daemon)):
+            await one.social.people.trust(did_key(other.social.people.view.me), petname="Friend")
+        await ben.network.channel.dial("127.0.0.1", anna.daemon.network.channel.port)
+        talk = await publish(ben, tmp_path / "talk.wav", sound(750))
+        page = await ben.library.items.publish(
+            PublishRequest(text=f"# Notes\n\n![](pkn:{talk})\n\n1:10, 13:00")
+        )
+        await settle()
+        _, shown = await browser.get(f"/items/{page.item}")
+        assert 'data-length="12:30"' in shown and 'preload="none"' in shown
+        assert '<a href="#t=70">1:10</a>, 13:00' in shown
+        assert [step async for step in anna.daemon.library.items.fetch(talk, timeout_s=20)]
+        assert 'preload="metadata"' in (await browser.get(f"/items/{page.item}"))[1]
