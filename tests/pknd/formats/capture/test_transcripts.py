@@ -51,6 +51,7 @@ NOTE not said
 1:00:02.000 --> 1:00:03.000
 <v Ben>Yes.
 """
+AGENDA = "09:00 -> 10:00 Budget\n10:00 --> 11:00 Tea\nBring a cup."
 
 
 def srt(*texts: str, step: int = 2) -> str:
@@ -92,10 +93,23 @@ def test_empty_lines_may_be_missing_or_doubled(gap: str) -> None:
     assert paragraphs(srt("one", "two").replace("\n\n", gap)) == [(0, "one two", None)]
 
 
-@pytest.mark.parametrize("text", ["", "WEBVTT\n\nis a format", "Agenda\n10:00 --> 11:00\nTea", "1\nTea"])
+@pytest.mark.parametrize("text", ["", "WEBVTT\n\nis a format", AGENDA, f"Agenda\n{AGENDA}", "1\nTea"])
 def test_other_texts_are_no_transcripts(text: str) -> None:
     assert read_transcript(text, "text/plain") is None
     assert read_transcript(VOICES, "text/markdown") is None
+
+
+def test_a_first_cue_needs_no_number() -> None:
+    assert paragraphs(srt("one").removeprefix("1\n")) == [(0, "one", None)]
+
+
+def test_a_huge_character_reference_is_left_out() -> None:
+    assert paragraphs(srt(f"K&#246;ln &#{'9' * 5000} Bonn")) == [(0, "Köln Bonn", None)]
+
+
+def test_the_last_paragraph_takes_the_rest() -> None:
+    found = paragraphs(srt("<v A>yes<v B>no" * 5001))
+    assert (len(found), found[-1][1]) == (10_000, "no yes no")
 
 
 def test_an_old_excerpt_loses_its_times() -> None:

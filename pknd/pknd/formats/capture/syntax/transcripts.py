@@ -17,17 +17,24 @@ from pkn_protocol.caches import word_cache
 
 _PARAGRAPH_SECONDS, _MOST_SECONDS = 20, 30
 """A paragraph ends with the first sentence after this time, or else with the first cue after that."""
+_MOST_PARAGRAPHS = 10_000
+"""Enough for a day of talk. The last one takes the rest, so that no file makes a page of a million."""
 _REMEMBERED = 16
 """Transcripts in the cache: one answer's results. Reading an hour's cues takes some 20 ms."""
 _TIME = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
 _TIMING = re.compile(rf"{_TIME}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_TIME}")
-_BEGINNING = re.compile(rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}})?{_TIMING.pattern})")
+_BEGINNING = re.compile(
+    rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_TIMING.pattern})"
+)
+"""A first cue without a number needs a fraction of a second, since an agenda has "9:00 -> 10:00" too."""
 _NO_CUE = re.compile(r"(?:NOTE|STYLE|REGION)(?:\s|\Z)")
 _VOICE = re.compile(r"<v(?:\.[^\s<>]{0,99})?[ \t]([^<>]{1,200})>")
 _TAG = re.compile(
     r"</?(?:[biucv]|ruby|rt|lang|font|span|\d[\d:.]{4,20})(?:[ .][^<>]{0,200})?>|\{\\[^{}]{0,99}\}"
 )
 _BREAK = re.compile(r"<br ?/?>|\\N")
+_HUGE_REFERENCE = re.compile(r"&#[0-9]{99,}")
+"""`unescape` raises an error for a number with thousands of digits."""
 _NAMED = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
 _NAME_WORDS = 4
 _LEAST_TURNS = 3
@@ -121,13 +128,17 @@ def _spoken_lines(source: str) -> Iterator[Paragraph]:
         for line in lines:
             for number, part in enumerate(_VOICE.split(line)):
                 if number % 2:
-                    voice = " ".join(unescape(part).split())
-                elif words := " ".join(unescape(_TAG.sub("", _BREAK.sub(" ", part))).split()):
+                    voice = _unescaped(part)
+                elif words := _unescaped(_TAG.sub("", _BREAK.sub(" ", part))):
                     shown.append(Paragraph(0, words, voice))
         sizes = range(min(len(before), len(shown), _MOST_ROLLING), 0, -1) if start <= ended else ()
         repeated = next((size for size in sizes if before[-size:] == shown[:size]), 0)
         yield from (one._replace(seconds=start) for one in shown[repeated:])
         before, ended = shown, end
+
+
+def _unescaped(text: str) -> str:
+    return " ".join(unescape(_HUGE_REFERENCE.sub(" ", text)).split())
 
 
 def _with_names(lines: list[Paragraph]) -> Iterator[Paragraph]:
@@ -151,14 +162,14 @@ def _with_names(lines: list[Paragraph]) -> Iterator[Paragraph]:
 
 def _paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
     """Join lines. A line without a speaker continues the one before."""
-    first, words = Paragraph(0, ""), list[str]()
+    first, words, number = Paragraph(0, ""), list[str](), 1
     for line in lines:
-        if words:
+        if words and number < _MOST_PARAGRAPHS:
             most = _PARAGRAPH_SECONDS if _SENTENCE_END.search(words[-1][-2:]) else _MOST_SECONDS
             is_turn = line.speaker not in (None, first.speaker)
             if is_turn or not 0 <= line.seconds - first.seconds < most:
                 yield first._replace(text=" ".join(words))
-                words = []
+                words, number = [], number + 1
         first = first if words else line
         words.append(line.text)
     if words:
