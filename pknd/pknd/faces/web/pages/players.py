@@ -14,7 +14,7 @@ from pknd.faces.web.face import Face
 _MOST_PREVIEWS = 20
 """Each costs the browser a decoder and some requests."""
 _PLAYER = re.compile(r'<(?:audio|video) [^<>]*?src="/items/(bafyrei[a-z2-7]{52})/content"[^<>]*>')
-_TAG = re.compile(r"""(<(?:[^<>"]|"[^"]*")*+>)""")
+_TAG = re.compile(r"""(<(?>[^<>"]|"[^"]*")*+>)""")
 _CLOSED = re.compile(r"<(/?)(?:a|code|pre|math|button|summary|audio|video)[ >]")
 """Elements in which a time is no link."""
 _TIME = re.compile(
