@@ -15,11 +15,20 @@ from pkn_cli.client import JsonObject
 from pkn_cli.output.amounts import date
 from pkn_client import Error
 from pkn_client.calls import Caller, read
+from pkn_protocol.amounts import clock
 from pkn_protocol.control.circles import CIRCLES
 from pkn_protocol.control.collections import TREE, TreeRequest
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.discovering import RELATED, WHO, RelatedFilter, WhoRequest
-from pkn_protocol.control.items import ITEM, PUBLISH, ItemDetail, PublishRequest, ShowOptions, TextState
+from pkn_protocol.control.items import (
+    ITEM,
+    PUBLISH,
+    ItemDetail,
+    PublishRequest,
+    ShowOptions,
+    TextState,
+    TimedParagraph,
+)
 from pkn_protocol.control.news import NEWS, NewsFilter, NewsLine
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QUERY, Hit, QueryRequest, Scope
@@ -132,6 +141,11 @@ class _Tools:
                     "text": text[:_TEXT_CHARS],
                 }
             text, is_whole = item.page_markdown or item.page_text or item.excerpt, bool(item.page_text)
+        if item.spoken:
+            # An episode has notes too. The text of a transcript is only its source.
+            notes = text if item.from_feed else ""
+            text = "\n\n".join(filter(None, (notes, *map(_spoken_line, item.spoken))))
+            is_whole = is_whole if notes else not missing
         return {
             **_summary(item),
             **web,
@@ -267,10 +281,16 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "kind": item.kind,
         "tags": item.tags,
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,
+        **({"at": clock(item.seconds)} if isinstance(item, Hit) and item.seconds is not None else {}),
         **({"by_meaning": True} if isinstance(item, Hit) and item.by_meaning else {}),
         **_citation(item.item, item.time, item.audience),
         **({"verdicts": list(map(_verdict, item.verdicts))} if item.verdicts else {}),
     }
+
+
+def _spoken_line(paragraph: TimedParagraph) -> str:
+    speaker = f"{paragraph.speaker}: " if paragraph.speaker else ""
+    return f"[{clock(paragraph.seconds)}] {speaker}{paragraph.text}"
 
 
 def _unshown(item: ItemDetail) -> JsonObject:

@@ -13,6 +13,7 @@ from mcp import Client, StdioServerParameters
 from tests.support.authoring import PAGE
 from tests.support.harness import PKN, running
 from tests.support.inside_node import InsideNode
+from tests.support.recordings import VTT, sound
 from tests.support.site import serving, told
 
 pytestmark = pytest.mark.slow
@@ -93,6 +94,21 @@ async def test_hidden_comments_are_private_too(anna: InsideNode) -> None:
         async with assistant(anna, *flags) as client:
             assert str(await call(client, "read", note=item)).count("overcharges") == expected
             assert "overcharges" not in str(await call(client, "search", question="flour agreed"))
+
+
+async def test_it_reads_spoken_words_with_their_times(anna: InsideNode, tmp_path: Path) -> None:
+    secret = b"1\n00:00:01,000 --> 00:00:02,000\nNo raises."
+    files = {"talk.vtt": VTT.encode(), "talk.wav": sound(2), "talk.srt": secret}
+    for (name, data), readers in zip(files.items(), ("public", "public", "private"), strict=True):
+        (tmp_path / name).write_bytes(data)
+        anna.pkn("publish", str(tmp_path / name), "--to", readers)
+    async with assistant(anna) as client:
+        [found] = (await call(client, "search", question="postpone"))["notes"]
+        assert found["at"] == "2:00"
+        for note in (found["id"], "talk.wav"):
+            read = await call(client, "read", note=note)
+            assert "[2:00] Anna: So we agree" in read["text"] and read["whole"]
+            assert "-->" not in read["text"] and "raises" not in str(read)
 
 
 async def test_it_writes_for_the_user_alone(anna: InsideNode) -> None:
