@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
 from pknd.formats.capture.files.clutter import NEVER_TAKEN
@@ -48,7 +49,7 @@ _MAIN_PARTS = frozenset(
 
 They are needed because some small programs omit the `_DOCUMENT_MARKS` entries.
 """
-_MARKED_SUFFIXES = (".docx", ".xlsx", ".pptx", ".odt", ".ods", ".odp", ".epub")
+_MARKED_SUFFIXES = tuple(suffix for suffix, one in DOCUMENT_BY_SUFFIX.items() if one.begins.startswith(b"PK"))
 _UNMARKED_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
