@@ -24,9 +24,9 @@ from bench.daemons import client_of, cpu_seconds, import_folder, pid_of, wait_un
 from bench.delay_line import delay_line
 from bench.documents import Collection, collections, write_folder
 from bench.relevance import central_scores, ndcg
-from bench.report import Figure
+from bench.report import Figure, median_of
 from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest
-from pkn_protocol.control.query import QUERY, QueryRequest, QueryResult
+from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QUERY, QueryRequest, QueryResult
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.fanout import AskPeer, FanOut
@@ -36,12 +36,16 @@ from tests.support.harness import Node, running, wait_for
 SITES, STAFF, RTT_MS = 3, 4, 40.0
 NEEDED_MS = 2 * RTT_MS
 """A query crosses one line on each way: a round trip for the answer, and one for its records."""
+_TRIPS = "its round trips"
 _SIMULATED, _WORK_MS = 32, 15.0
+_PATIENT_MS = 30_000
+"""With the default timeout, other work on the machine would lower the quality."""
 
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    quality: float
+    ndcg: float
+    central_ndcg: float
     listed: int
     opened: int
     open_ms: float
@@ -51,24 +55,24 @@ class Measured:
     frozen: Sequence[QueryResult]
 
 
-def run() -> list[Figure]:
-    asked, ratio = simulate()
-    figures = [Figure(f"{_SIMULATED} simulated friends, {asked} asked", ratio, "× its round trips")]
+def run() -> Iterator[Figure]:
+    asked, took = simulate()
+    name = f"{_SIMULATED} simulated friends, {asked} of them asked: until complete"
+    yield Figure(name, took, "ms", beside=(_TRIPS, 2 * NEEDED_MS))
     for held in collections():
-        found = measure(held)
-        took = median(one.elapsed_ms for one in found.results)
-        figures += [
-            Figure(held.name, found.quality, "× central nDCG@10"),
-            Figure("… results that open", found.opened, f"of {found.listed}"),
-            Figure("… opening one through a friend, median", found.open_ms, "ms"),
-            Figure("… complete", sum(one.complete for one in found.results), f"of {len(found.results)}"),
-            Figure("… until complete, median", took, "ms"),
-            Figure(f"… beside {NEEDED_MS:.0f} ms", took / NEEDED_MS, "× its round trips"),
-            Figure("… CPU time of all daemons", found.cpu_ms, "ms a query"),
-            Figure("… a friend is frozen: first query", found.frozen[0].elapsed_ms, "ms"),
-            Figure("… later ones, median", median(one.elapsed_ms for one in found.frozen[1:]), "ms"),
-        ]
-    return figures
+        found, name = measure(held), held.name
+        times = [one.elapsed_ms for one in found.results]
+        first, *later = (one.elapsed_ms for one in found.frozen)
+        yield Figure(f"{name}, nDCG@10", found.ndcg, "", beside=("a central index", found.central_ndcg))
+        yield Figure(f"{name}, results that open", found.opened, f"of {found.listed:,}")
+        yield Figure(
+            f"{name}, complete queries", sum(one.complete for one in found.results), f"of {len(times)}"
+        )
+        yield median_of(f"{name}, until a query is complete", times, "ms", _TRIPS, [NEEDED_MS])
+        yield Figure(f"{name}, CPU time of all daemons for a query", found.cpu_ms, "ms")
+        yield Figure(f"{name}, opening a result through a friend", found.open_ms, "ms")
+        yield Figure(f"{name}, with a frozen friend: the first query", first, "ms")
+        yield median_of(f"{name}, with a frozen friend: later ones", later, "ms", _TRIPS, [NEEDED_MS])
 
 
 def measure(held: Collection, staff: int = STAFF) -> Measured:
@@ -78,7 +82,7 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
     ):
         turns = list(zip(held.queries, cycle(nodes)))
         before = sum(map(cpu_seconds, nodes))
-        results = [_ask(node, held.queries[number]) for number, node in turns]
+        results = [_ask(node, held.queries[number], _PATIENT_MS) for number, node in turns]
         cpu_ms = (sum(map(cpu_seconds, nodes)) - before) * 1000 / len(turns)
         scores, opened, waits = [], 0, []
         for (number, node), result in zip(turns, results, strict=True):
@@ -96,8 +100,8 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
             frozen = [_ask(nodes[0], text) for text in list(held.queries.values())[:10]]
         finally:
             friend.resume()
-    quality, listed = mean(scores) / mean(central_scores(held)), sum(len(one.hits) for one in results)
-    return Measured(quality, listed, opened, median(waits), results, cpu_ms, frozen)
+    central, listed = mean(central_scores(held)), sum(len(one.hits) for one in results)
+    return Measured(mean(scores), central, listed, opened, median(waits), results, cpu_ms, frozen)
 
 
 def simulate() -> tuple[int, float]:
@@ -114,12 +118,13 @@ def simulate() -> tuple[int, float]:
         if more:
             heapq.heappush(coming, (now + NEEDED_MS + _WORK_MS, device, False))
         effects = fan.answered(device, {Cid(device): now}, now, more=more)
-    return fan.asked, now / (2 * NEEDED_MS)
+    return fan.asked, now
 
 
-def _ask(node: Node, question: str) -> QueryResult:
+def _ask(node: Node, question: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> QueryResult:
     # A judged question is words alone: its quotation marks and dashes are prose.
-    return client_of(node).call(QUERY, QueryRequest(question.replace('"', " ").replace(" -", " "), each=True))
+    words = question.replace('"', " ").replace(" -", " ")
+    return client_of(node).call(QUERY, QueryRequest(words, each=True, timeout_ms=timeout_ms))
 
 
 @contextmanager
@@ -129,8 +134,10 @@ def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[list[Node]]:
     sites = [nodes[start : start + staff] for start in range(0, len(nodes), staff)]
     between = [(site[0], sites[(number + 1) % SITES][1]) for number, site in enumerate(sites)]
     ties = [*(pair for site in sites for pair in combinations(site, 2)), *between]
-    with ExitStack() as lines, running(*nodes):
+    with ExitStack() as started:
         for number, node in enumerate(nodes):
+            # One at a time, since twelve at once miss their deadline on a busy machine.
+            started.enter_context(running(node))
             write_folder(
                 folder / f"{number}", {name: held.documents[name] for name in order[number :: len(nodes)]}
             )
@@ -139,7 +146,7 @@ def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[list[Node]]:
         for one, other in ties:
             address = status[other].listen[0]
             if (one, other) in between:
-                address = lines.enter_context(delay_line(address, RTT_MS / 2000))
+                address = started.enter_context(delay_line(address, RTT_MS / 2000))
             one.control.call(CONNECT, ConnectRequest(address=address))
             one.control.call(TRUST.of(status[other].id))
             other.control.call(TRUST.of(status[one].id))

@@ -12,5 +12,5 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("collection:cran"), pytest.mar
 
 def test_friends_of_friends_answer_nearly_as_one_index_and_all_results_open() -> None:
     found = measure(judged_part(collection("cran"), documents=300, queries=18), staff=2)
-    assert found.quality >= 0.9
+    assert found.ndcg >= 0.9 * found.central_ndcg
     assert found.opened == found.listed > 0
