@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from pkn_protocol.text.conflicts import BEGIN, END, MIDDLE
 
-HEADING_SHARE = 0.4
+HEADING_SHARE = 0.3
 """Weight of a word in a heading, which is added to its weight in the text."""
 _KEY_BITS = 0x696969
 """An arbitrary mask that separates the stems of headings from the same stems in texts."""
