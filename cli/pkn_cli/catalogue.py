@@ -110,6 +110,8 @@ HABITS: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "log
 
 # Acts that are options of another command.
 ACTS = {
+    **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
+    "append": "pkn edit ITEM --append TEXT adds a line to a note",
     "trash": "pkn retract --trash ITEM puts an item into the trash, and pkn list --trash shows it",
     "sign": "pkn comment --read ITEM signs that you have read an item",
     "approve": "pkn comment --approve ITEM approves a version",

@@ -153,6 +153,7 @@ def test_an_unknown_command_names_the_nearest(run: Run) -> None:
     result = run("qurey")
     assert (result.exit_code, result.stdout) == (2, "")
     assert result.stderr == "pkn: there is no command 'qurey'; did you mean pkn query?\n"
+    assert "pkn publish -m TEXT" in run("note", "Call the plumber").stderr
 
 
 @pytest.mark.slow
