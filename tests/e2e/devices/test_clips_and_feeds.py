@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 from pathlib import Path
 
@@ -14,8 +15,10 @@ from pkn_protocol.control.summaries import ListFilter
 from tests.support.authoring import PAGE, hits, keep, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
+from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
+from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.site import serving, told
 
@@ -108,3 +111,30 @@ async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) ->
         assert [one.unread for one in listed] == [False, True, True]
         left = await feeds.mark_seen(SeenEntries(items=tuple(one.item.item for one in listed)))
         assert left.feeds[0].unread == 9
+
+
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("release", ["0.3.0", "0.5.0"])
+async def test_an_upgrade_keeps_articles_and_entries(tmp_path: Path, release: str) -> None:
+    def clip_and_follow(page: str, address: str) -> tuple[str, str]:
+        with running(old := ReleasedNode("Anna", tmp_path, release)):
+            item = old.pkn("publish", page, "--to", "trusted")["item"]
+            old.pkn("feed", "add", address)
+            text = old.pkn("show", item)["page_text"]
+            old.stop()
+        return item, text
+
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with serving() as site:
+        site.answers["/t"], site.answers["/f"] = told(PAGE), feed(3)
+        item, text = await asyncio.to_thread(clip_and_follow, site.url("/t"), site.url("/f"))
+        async with desk.running() as anna:
+            await join(laptop, desk)
+            async with laptop.running() as other:
+                await settle()
+                for one in (anna, other):
+                    await refreshed(one)
+                    assert (await seen(one, item)).page_text == text and "syzygy" in text
+                    assert (await one.transfer.feeds.entries(EntryFilter())).total == 3
+                    assert len((await one.library.items.listed(ListFilter())).items) == 4
