@@ -205,6 +205,7 @@ class Follower:
             self.folder.usual,
             keeps=True,
             renamed=self.missing.renamed,
+            doubted=self.missing.doubted,
             postponed=postponed,
             left_out=self.others,
         )

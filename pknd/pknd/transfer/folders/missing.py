@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sqlite3
-from collections.abc import Collection, Container, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import field
 from functools import partial
 from pathlib import Path
@@ -30,7 +30,7 @@ from pknd.transfer.folders.scan import Scan
 from pknd.transfer.importing.missing_files import gone_from
 
 _LEAST_ALIKE = 0.5
-"""Git's default for renamed files."""
+"""Git's default for renamed files. A file that is so like a missing note may be that note."""
 _FRAME = re.compile(r"#+ .*|.*[:?][*_]*")
 _MOST_PAIRS = 200
 """Of each side, texts that are compared; a folder that was replaced whole is a new one."""
@@ -39,11 +39,12 @@ _MOST_PAIRS = 200
 @value_class
 class Missing:
     """`paths` are those of published files that are not there. `renamed` has the earlier path of each renamed
-    file, and `gone` the items of the others."""
+    file, and `gone` the items of the others. `doubted` are new files that may be notes for fewer readers."""
 
     paths: frozenset[bytes] = frozenset()
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     gone: tuple[GoneFile, ...] = ()
+    doubted: frozenset[Path] = frozenset()
 
 
 def find_missing(
@@ -67,15 +68,15 @@ def find_missing(
         return Missing()
     new = [Path(path) for path in changed if os.fsencode(path) not in places]
     renamed = {now: was for now, was in before.renamed.items() if now in new and os.fsencode(was) in paths}
+    doubted = before.doubted.intersection(new)
     if fresh or paths != before.paths:
-        renamed |= _recognised(
-            env, folder, paths, [one for one in new if one not in renamed], renamed, before
-        )
-    elif renamed == before.renamed:
+        known = _recognised(env, folder, paths, [one for one in new if one not in renamed], renamed, before)
+        renamed, doubted = {**renamed, **known.renamed}, doubted | known.doubted
+    elif (renamed, doubted) == (before.renamed, before.doubted):
         return before
     everything = set(map(Path, found.stamps)) | {one.path for one in found.others}
     gone, _ = gone_from(env, [folder.path], everything, set(renamed.values()))
-    return Missing(paths, renamed, tuple(one for one in gone if os.fsencode(one.path) in paths))
+    return Missing(paths, renamed, tuple(one for one in gone if os.fsencode(one.path) in paths), doubted)
 
 
 def _recognised(
@@ -85,9 +86,9 @@ def _recognised(
     new: list[Path],
     renamed: Mapping[Path, Path],
     before: Missing,
-) -> dict[Path, Path]:
+) -> Missing:
     if not new:
-        return {}
+        return Missing()
     known = set(renamed.values())
     below = env.store.read_now(partial(sources_below, folder=folder.path))
     missing = [one for one in below if os.fsencode(one.path) in paths and one.path not in known]
@@ -99,7 +100,7 @@ def _recognised(
         lambda db: (
             _renamed_files(db, env.store.files, new, missing, others[:_MOST_PAIRS], gone, usual=usual)
             if missing
-            else {}
+            else Missing()
         )
     )
 
@@ -122,29 +123,33 @@ def _renamed_files(
     gone: Collection[Path],
     *,
     usual: str,
-) -> dict[Path, Path]:
+) -> Missing:
     """Find the earlier paths of new files among the `missing` ones; blocking.
 
-    A file with the same content is the same file, and so is one with half of its own phrases, unless the item
-    has more readers than a new file gets (`usual`). Lines that `others` have too are a template's. A file
-    that was `gone` before must come back with all its phrases.
+    A file is the same if it has the same content, or all lines but the title. Less could be a template's
+    share. A file that was `gone` before is left to the import, which knows it by its content alone.
+    No changed file continues an item with more readers than a new file gets (`usual`).
     """
     waiting = {one.path: one for one in missing}
     found: dict[Path, Path] = {}
     changed: dict[Path, Captured] = {}
+    doubted: set[Path] = set()
     for path in new:
         try:
             captured = capture_file(path)
             source = source_of(db, file_now(path, captured, names_of(captured)), set(found.values()))
         except (DomainError, OSError):
             continue
-        if source is not None and source.path in waiting:
+        if source is not None and source.path in gone:
+            if audience_of_source(db, source) != usual:
+                doubted.add(path)
+        elif source is not None and source.path in waiting:
             found[path] = source.path
             del waiting[source.path]
         elif captured.text and len(changed) < _MOST_PAIRS:
             changed[path] = captured
     if not changed or len(waiting) > _MOST_PAIRS:
-        return found
+        return Missing(renamed=found, doubted=frozenset(doubted))
     before = {
         path: text
         for path, one in waiting.items()
@@ -153,22 +158,27 @@ def _renamed_files(
     }
     common = {line for one in others if before for line in _lines(_text_before(db, files, one))}
     own = {path: _phrases(text, common) for path, text in before.items()}
-    # An unrecognised note that names no readers would get the folder's, so less is enough if it had fewer.
-    guarded = {path for path in before if audience_of_source(db, waiting[path]) != usual}
+    # A note with only the lines of `others`, or only headings and labels, is an empty template.
+    lines = {path: _body(text) for path, text in before.items() if own[path] and path not in gone}
+    guarded = {
+        path: own[path] or (set() if path in gone else _phrases(text))
+        for path, text in before.items()
+        if audience_of_source(db, waiting[path]) != usual
+    }
     for path, captured in changed.items():
-        now, alike = _phrases(captured.text or ""), dict[Path, float]()
-        for earlier in before:
-            is_lenient, old = earlier in guarded and captured.audience is None, own[earlier]
-            if is_lenient and not old and earlier not in gone:
-                old = _phrases(before[earlier])
-            share = len(old & now) / max(min(len(old), len(now)) if is_lenient else len(old), 1)
-            if share == 1 or is_lenient or earlier not in gone:
-                alike[earlier] = share
-        best = max(alike, key=alike.__getitem__, default=None)
-        if best is not None and alike[best] >= _LEAST_ALIKE:
+        now = set(_lines(captured.text or ""))
+        kept = [earlier for earlier in lines if lines[earlier] <= now]
+        best = max(kept, key=lambda earlier: len(lines[earlier]), default=None)
+        if guarded and best not in guarded and _is_like_any(_phrases(captured.text or ""), guarded.values()):
+            doubted.add(path)
+        elif best is not None:
             found[path] = best
-            del before[best]
-    return found
+            del lines[best]
+    return Missing(renamed=found, doubted=frozenset(doubted))
+
+
+def _is_like_any(now: set[str], notes: Iterable[set[str]]) -> bool:
+    return any(len(old & now) >= _LEAST_ALIKE * max(min(len(old), len(now)), 1) for old in notes)
 
 
 def _is_wider(audience: str, usual: str) -> bool:
@@ -184,6 +194,12 @@ def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> s
 
 def _lines(text: str) -> list[str]:
     return [line for line in map(str.strip, text.splitlines()) if line]
+
+
+def _body(text: str) -> set[str]:
+    """Collect a text's lines without its title, which often changes with the file's name."""
+    lines = _lines(text)
+    return set(lines[lines[0].startswith("# ") :])
 
 
 def _phrases(text: str, common: Container[str] | None = None) -> set[str]:

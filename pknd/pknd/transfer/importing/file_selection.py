@@ -28,6 +28,8 @@ class Chosen:
     postponed: Callable[[], Container[str]] = frozenset
     left_out: Sequence[FoundFile] = ()
     """Ignored files and folders that are not among `found`."""
+    doubted: Container[Path] = ()
+    """New files that may be renamed notes for fewer readers. They stay private unless they state readers."""
 
 
 def walk_of(request: ImportRequest) -> Iterator[FoundFile]:

@@ -199,7 +199,7 @@ class Importer:
             )
         )
         if chosen is not None:
-            survey.keeps, survey.renamed = chosen.keeps, chosen.renamed
+            survey.keeps, survey.renamed, survey.doubted = chosen.keeps, chosen.renamed, chosen.doubted
         conversions, omissions = unfolded.conversions, unfolded.omissions
         files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
         wanted = await asyncio.to_thread(

@@ -74,6 +74,8 @@ _UNLINKED = OmissionKind(
     "you can share each by itself",
 )
 
+MAY_BE_RENAMED = "it is much like a missing note that had other readers"
+
 
 @dataclass(slots=True)
 class Surveyed:
@@ -112,7 +114,8 @@ class Surveyed:
 @dataclass(slots=True)
 class Survey:
     """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
-    mean files that were published before from below `roots`. `keeps` and `renamed`: as in `Chosen`."""
+    mean files that were published before from below `roots`. `Chosen` explains `keeps`, `renamed`
+    and `doubted`."""
 
     asked: str | None
     default: str
@@ -136,6 +139,7 @@ class Survey:
     withdrawn: Container[tuple[str | None, str]] = ()
     """Names and titles of the items that an upload must not give back to their earlier readers."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
+    doubted: Container[Path] = ()
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
     folders: VaultFolders = field(default_factory=VaultFolders)
@@ -235,6 +239,8 @@ class Survey:
             for kind, name in captured.omissions:
                 self.unfolded.omissions.add(kind, name or path.name)
             before = None if source is None else audience_of_source(db, source)
+            if source is None and captured.audience is None and place in self.doubted:
+                one.readers, before = replace(one.readers, stated=PRIVATE, reason=MAY_BE_RENAMED), PRIVATE
             if hidden := private_hrefs(captured, before):
                 self._hidden_hrefs[number] = hidden
             if source is not None:

@@ -12,7 +12,7 @@ from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.transfer.importing.survey import Survey, Surveyed
+from pknd.transfer.importing.survey import MAY_BE_RENAMED, Survey, Surveyed
 
 
 def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list[FileNote]:
@@ -51,7 +51,7 @@ def kept_narrow(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -
         is_finished = survey.keeps and plan.audience == PRIVATE and not survey.files[number].is_shown
         if plan.is_same and not is_finished:
             continue
-        if NoticeCode.READERS_OF_SOURCES.marks(plan.why):
+        if NoticeCode.READERS_OF_SOURCES.marks(plan.why) or plan.why == MAY_BE_RENAMED:
             yield FileNote(
                 shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
             )

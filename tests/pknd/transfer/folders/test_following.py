@@ -286,6 +286,24 @@ async def test_a_new_note_from_the_same_template_takes_over_no_deleted_one(tmp_p
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("audience", ["public", "private"])
+async def test_a_lone_note_of_a_template_is_not_taken_over_or_shared(tmp_path: Path, audience: str) -> None:
+    form = "Write down what the club decided today.\n\n{}\n\nSend these minutes to all who were absent.\n"
+    may = f"---\naudience: {audience}\n---\n# May\n\n" + form.format("Sow leeks.")
+    async with following(tmp_path, {"may.md": may, "leek.md": LEEK}, "public") as garden:
+        (garden.folder / "may.md").unlink()
+        write(garden.folder, {"june.md": "# June\n\n" + form.format("Buy a hose.")})
+        await garden.rests()
+        assert (await garden.versions("May"), await garden.versions("June")) == (1, 1)
+        assert any("like a missing note" in one.note for one in (await garden.state()).notes) == (
+            audience == "private"
+        )
+        write(garden.folder, {"june.md": "# June\n\n" + form.format("Buy two hoses.")})
+        await garden.rests()
+        assert (await garden.versions("June"), (await garden.items())["June"].audience) == (2, audience)
+
+
+@pytest.mark.slow
 async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_path: Path) -> None:
     post = "# Beans\n\n![Beans](beans.png)\n"
     files = {"beans.md": f"---\ndraft: true\n---\n{post}".encode(), "beans.png": PICTURE}
