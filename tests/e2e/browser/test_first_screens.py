@@ -80,6 +80,7 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
             press(page, "Check it")
             sees(page, verdict)
             if "intact" in verdict:
+                assert "outcome=" in page.url, "a reload must not send the file again"
                 sees(page, "who is with you in Büro Süd")
             checked = anna.run("verify", str(proof))
             assert verdict in checked.stdout + checked.stderr

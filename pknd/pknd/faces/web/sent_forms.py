@@ -17,6 +17,7 @@ from yarl import URL
 
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import Handler
+from pknd.faces.web.common.large_files import form_start
 from pknd.faces.web.face import COOKIE, SHOWN, TOKEN_FIELD, WARNINGS, Face, digest, go_to, own_address
 
 _TICKET = "outcome"
@@ -26,7 +27,7 @@ _VIEW_SECONDS = 60
 """A view may have recovery words or erased ones, so it does not stay in memory."""
 _SHOWN_ONCE = "the answer to a form is shown only once, and nothing was sent again"
 _UPLOADS = ("/import", "/signatures", "/restore/file")
-"""These forms are read as they arrive, and publish nothing."""
+"""These forms are read as they arrive, so their token and the name of their first file stand for them."""
 
 
 @dataclass
@@ -42,6 +43,16 @@ class _Outcome:
         asyncio.get_running_loop().call_later(_VIEW_SECONDS, setattr, self, "view", None)
 
 
+async def _sent_values(request: web.Request) -> tuple[str, object]:
+    """Return a form's token, and the values that tell it from the other forms of its view."""
+    if request.path in _UPLOADS:
+        start = await form_start(request)
+        return start.token, (start.token, start.first and start.first.headers.get("Content-Disposition"))
+    fields = await request.post()
+    values = [(name, getattr(value, "filename", value)) for name, value in fields.items()]
+    return str(fields.get(TOKEN_FIELD)), values
+
+
 class SentForms:
     def __init__(self, face: Face, acts: Acts) -> None:
         self._face, self._acts = face, acts
@@ -53,16 +64,15 @@ class SentForms:
         if COOKIE in request and request.method == "GET" and _TICKET in request.query:
             return self._show(request)
         is_form = request.method == "POST" and request.headers.get("Sec-Fetch-Mode") == "navigate"
-        if not is_form or COOKIE not in request or request.path in _UPLOADS:
+        if not is_form or COOKIE not in request:
             return await handler(request)
         # A second click ends the first request.
         return await self._acts.whole(partial(self._act, handler=handler))(request)
 
     async def _act(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        fields = await request.post()
-        if "." not in str(fields.get(TOKEN_FIELD)):
+        token, values = await _sent_values(request)
+        if "." not in token:
             return await handler(request)
-        values = [(name, getattr(value, "filename", value)) for name, value in fields.items()]
         outcome = self._outcomes.setdefault(digest((request[COOKIE], request.path_qs, values)), _Outcome())
         async with outcome.turn:
             if not outcome.address:
@@ -77,6 +87,8 @@ class SentForms:
                 outcome.address = own_address(URL(request.headers.get("Referer", "")).raw_path_qs) or "/"
                 outcome.warnings = [_SHOWN_ONCE]
                 outcome.keep_briefly()
+        # A browser that is still sending its files would miss the answer.
+        await request.release()
         if outcome.view:
             return self._lead_to_view(request, outcome)
         if outcome.warnings is None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
+import aiohttp
 from lxml import html
 
 from tests.support.inside import Inside
@@ -14,15 +15,19 @@ from tests.support.page import browser as browser
 NAVIGATION = {"Sec-Fetch-Mode": "navigate"}
 
 
-async def send_thrice(browser: Browser, path: str, **fields: str) -> list[str]:
+async def send_thrice(
+    browser: Browser, path: str, upload: bytes | None = None, /, **fields: str
+) -> list[str]:
     """Send one view's form twice at once, and again later. Return the addresses that it leads to."""
     _, view = await browser.get("/write", **NAVIGATION)
     fields["token"] = html.fromstring(view).xpath("//input[@name='token']/@value")[0]
 
     async def send() -> str:
-        address = browser.address + path
+        address, form = browser.address + path, aiohttp.FormData(fields)
+        if upload is not None:
+            form.add_field("file", upload, filename="sent.md")
         async with browser.session.post(
-            address, data=fields, headers=NAVIGATION, allow_redirects=False
+            address, data=form, headers=NAVIGATION, allow_redirects=False
         ) as answer:
             return answer.headers["Location"]
 
@@ -51,3 +56,8 @@ async def test_a_refused_comment_repeats_no_quote(anna: Inside, browser: Browser
     item = await published(anna, "# Door\n\nThe code is [erased].")
     status, form = await browser.send(f"/items/{item}/comments", text="Zebra", quote="is qqsesame")
     assert status == 409 and "Zebra" in form and "qqsesame" not in form
+
+
+async def test_an_upload_acts_once(browser: Browser) -> None:
+    [address] = set(await send_thrice(browser, "/import", b"# Wing\n\n" + b"Glue it. " * 40_000))
+    assert "sent.md" in (await browser.get(address))[1]

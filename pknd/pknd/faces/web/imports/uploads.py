@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import IO, Any
 
 from aiohttp import BadContentDispositionHeader, BodyPartReader, web
-from aiohttp.http_exceptions import HttpProcessingError
 
 from pkn_protocol import amounts
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
@@ -22,7 +21,8 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.base.threads import over
 from pknd.faces.control.replies import CLOSE_SECONDS, explained
-from pknd.faces.web.face import FACE, TOKEN_FIELD, Face
+from pknd.faces.web.common.large_files import DAMAGED, form_start, not_whole
+from pknd.faces.web.face import FACE, Face
 from pknd.library.publishing.uploads import name_on_disk
 from pknd.storage.store.records.folder_names import readable_name
 
@@ -33,7 +33,6 @@ _MOST_WAITING = 8
 _KEPT_SECONDS = 3600.0
 _CHUNK_BYTES, _CHECKED_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The free room is checked again after the second."""
-_TOKEN_BYTES = 1024
 _FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
 """As browsers write it (HTML, 4.10.21.8). aiohttp finds no name there if it has two semicolons."""
 # Its warning would put the name of a private file into the log.
@@ -171,8 +170,8 @@ async def receive(request: web.Request) -> tuple[Path, list[Path]]:
     try:
         try:
             await _receive(request, folder)
-        except (ValueError, RuntimeError, HttpProcessingError) as error:
-            raise DomainError(ErrorCode.BAD_REQUEST, "the files did not arrive whole", "try again") from error
+        except DAMAGED as error:
+            raise not_whole() from error
         if not (top := await asyncio.to_thread(lambda: sorted(folder.iterdir()))):
             raise DomainError(ErrorCode.BAD_REQUEST, "no file was chosen", "choose files or a folder")
     except BaseException:
@@ -182,17 +181,10 @@ async def receive(request: web.Request) -> tuple[Path, list[Path]]:
 
 
 async def _receive(request: web.Request, folder: Path) -> None:
-    face = request.app[FACE]
-    if request.content_type != "multipart/form-data":
-        raise ValueError("the form has no files")
-    parts = await request.multipart()
-    first, given = await parts.next(), b""
-    if isinstance(first, BodyPartReader) and first.name == TOKEN_FIELD:
-        while len(given) < _TOKEN_BYTES and not first.at_eof():
-            given += await first.read_chunk()
-    face.check_token(request, given.decode(errors="replace"))
+    face, start = request.app[FACE], await form_start(request)
+    face.check_token(request, start.token)
     count = size = checked = 0
-    while (part := await parts.next()) is not None:
+    while (part := await start.parts.next() if count else start.first) is not None:
         if (count := count + 1) > MOST_FILES:
             raise _too_much(f"{MOST_FILES:,} files")
         if not isinstance(part, BodyPartReader):
