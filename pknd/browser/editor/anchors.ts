@@ -99,6 +99,10 @@ export class Anchors {
     return around.sort((one, other) => one.to - one.from - (other.to - other.from))[0]?.id;
   }
 
+  words(): string {
+    return joined(piecesOf(this.view.state.doc));
+  }
+
   /** Split the words at the selection. */
   selected(): { before: string; quote: string; after: string } {
     const { doc, selection } = this.view.state;

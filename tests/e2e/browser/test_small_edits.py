@@ -12,7 +12,7 @@ from tests.support.chromium import Visit, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
-from tests.support.writing import caret_behind, markdown, tab, team_page, visual
+from tests.support.writing import caret_behind, markdown, select, tab, team_page, visual
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
 
@@ -102,6 +102,33 @@ def test_unsent_comments_follow_an_erasure(chromium: Browser, anna: InsideNode) 
         page.wait_for_function("() => !JSON.stringify(sessionStorage).includes('Too short')")
         page.goto(page.url.replace("machine", "drafts"))
         expect(page.locator("main")).to_contain_text("Too short")
+
+
+def test_an_unsent_comment_loses_words_of_another_page(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nKnock twice.\n", anna)
+    anna.publish("# Safe\n\nThe code is qqsesame.\n", "--to", "aero")
+    with tab(chromium, anna, f"items/{item}") as page:
+        (below := page.get_by_label("Your comment")).fill("Is qqsesame right?")
+        page.wait_for_function("() => sessionStorage.typed?.includes('since')")
+        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        expect(below).to_have_value("Is [erased] right?")
+        below.fill("Typed later: qqsesame")
+        page.reload()
+        expect(below).to_have_value("Typed later: qqsesame")
+
+
+def test_a_new_comment_in_the_editor_keeps_its_passage(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nKnock twice.\n\nThen ring the **old** bell.\n", anna)
+    with tab(chromium, anna, f"items/{item}/edit") as page:
+        select(page, "Then ring the")
+        page.get_by_role("button", name="Comment", exact=True).first.click()
+        (dialog := page.get_by_role("dialog")).get_by_label("Your comment").fill("How long?")
+        assert "ring the" not in page.evaluate("() => sessionStorage.typed")
+        page.once("dialog", lambda question: question.accept())
+        page.reload()
+        expect(dialog.locator("q")).to_have_text("Then ring the")
+        dialog.get_by_role("button", name="Send").click()
+        expect(visual(page).locator("mark.anchor")).to_have_text(["Then ring the"])
 
 
 def test_a_refused_comment_and_a_lost_reply_stay(chromium: Browser, anna: InsideNode) -> None:

@@ -44,6 +44,7 @@ from pknd.library.deleting.plans import (
     order_of,
     plan_deletion,
 )
+from pknd.library.deleting.recent_words import RecentWords
 from pknd.library.deleting.retract import Retractable, Retracting, check_whole, items_from_files
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
@@ -92,6 +93,7 @@ class Deleting:
         self._publisher = publisher
         self.erasing = erasing
         self.retracting = retracting
+        self.recent_words = RecentWords(env)
 
     async def one(self, ref: str, how: RetractOptions) -> Retracted:
         """Delete one item, version or remark."""
@@ -171,6 +173,8 @@ class Deleting:
         if not request.dry_run and (acts := _acts(one for one in annexes if one[0].id not in named)):
             await self._publisher.commit(await self.erasing.records(acts))
         done = [] if search is None else list(search.drafts.values())
+        if search is not None and not request.dry_run:
+            search.note_words(self.recent_words)
         if search is not None and search.drafts and not request.dry_run:
             await store.write(search.clean_drafts)
         # Earlier items are last in the list, and go first, since a second call would not find them.

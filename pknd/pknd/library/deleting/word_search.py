@@ -18,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.deleting.erasing_words import Finding, circle_items, find_words, hits_in, note_on_folders
 from pknd.library.deleting.plans import Act, Erasure
+from pknd.library.deleting.recent_words import RecentWords
 from pknd.library.deleting.typed import all_text
 from pknd.library.deleting.words import Words
 from pknd.social.trust.audiences import audience_label, find_circle
@@ -90,6 +91,9 @@ class WordSearch:
         self.plans = []
         self._search_items(db, [item])
         return self.plans[0][1] if self.plans else None
+
+    def note_words(self, recent: RecentWords) -> None:
+        recent.note(self._words, self._covered)
 
     def clean_drafts(self, db: sqlite3.Connection) -> None:
         for name in self.drafts:

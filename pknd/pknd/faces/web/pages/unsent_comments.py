@@ -11,6 +11,7 @@ from aiohttp import web
 from cachetools import LRUCache
 
 from pkn_protocol.live.drafts import Content
+from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import start_of
 from pknd.faces.web.face import FACE, Face, digest, field
@@ -39,7 +40,7 @@ async def _origin(face: Face, ref: str, start: str) -> str:
 
 
 async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.StreamResponse:
-    """Take out of a text what its page has lost since `start`.
+    """Take out of a text what its page has lost since `start`, and what the user has erased `since` then.
 
     The tab gets a start without the page's text. That stays in `starts`, and so reaches no disk.
     """
@@ -47,12 +48,15 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
     fields = await face.form(request)
     text, start = field(fields, "text"), field(fields, "start")
     origin = starts.get(start) or await _origin(face, ref, start)
+    now, since = face.now(), field(fields, "since")
+    with suppress(ValueError):
+        text = await face.library.items.deleting.recent_words.clean(text, parse_cid(ref), int(since))
     name, drafts = digest((ref, text)), face.library.drafts
     draft = PrivateDraft(
         name,
         None,
         Content(text=text),
-        face.now(),
+        now,
         place="/write",
         fields={"origin": origin},
         stamp=f"{name}.0",
@@ -70,4 +74,6 @@ async def _follow(starts: LRUCache[str, str], request: web.Request) -> web.Strea
         # The page is gone, and its field with it.
         fate, draft = "ended", replace(draft, cause=Cause.MIXED) if origin == start else draft
         await drafts.save(Form(replace(draft, present=outcome.draft.present, fields={"to": "private"})))
-    return web.json_response({"text": outcome.draft.present.text, "start": start, "fate": fate})
+    return web.json_response(
+        {"text": outcome.draft.present.text, "start": start, "since": str(now), "fate": fate}
+    )

@@ -1,6 +1,7 @@
 // A page's threads while it is edited. Their forms are sent from here, so the editor stays as it is.
+import { fragmentFor, spanOf, squeezed } from "../workplace/passages.js";
 import { pulse } from "../workplace/pulse.js";
-import { restoreWords } from "../workplace/typed.js";
+import { keepWords, restoreWords } from "../workplace/typed.js";
 import { typedIn } from "../workplace/view.js";
 import { ask, element, part } from "./tools.js";
 
@@ -58,6 +59,9 @@ export class Threads {
     );
     form.addEventListener("comment", () => this.begin());
     form.querySelector("[data-comment]")?.addEventListener("click", () => this.begin());
+    // The kept words and the editor arrive in either order.
+    this.asking.addEventListener("pkn:restored", () => this.reopen());
+    form.addEventListener("switched", () => this.reopen());
     // An undo or a paste may bring a passage back.
     for (const type of ["input", "switched"]) form.addEventListener(type, this.highlight);
     for (const type of ["pkn:changed", "visibilitychange"]) document.addEventListener(type, this.load);
@@ -122,22 +126,51 @@ export class Threads {
 
   selected() {
     const { value, selectionStart, selectionEnd } = this.form.elements.text;
-    const { before, quote, after } = this.margin.editor()?.anchors.selected() ?? {
-      before: value.slice(0, selectionStart),
-      quote: value.slice(selectionStart, selectionEnd).trim(),
-      after: value.slice(selectionEnd),
-    };
-    return {
+    return (
+      this.margin.editor()?.anchors.selected() ?? {
+        before: value.slice(0, selectionStart),
+        quote: value.slice(selectionStart, selectionEnd).trim(),
+        after: value.slice(selectionEnd),
+      }
+    );
+  }
+
+  begin() {
+    const { asking } = this;
+    const words = this.selected();
+    const [before, exact, after] = [words.before, words.quote, words.after].map(squeezed);
+    asking.dataset.passage = exact && fragmentFor({ before, exact, after });
+    keepWords(asking.elements.text);
+    this.say(asking, "");
+    this.dialog.show();
+    asking.elements.text.focus({ preventScroll: true });
+    this.quote(words);
+  }
+
+  /** Find the passage of a comment that was begun before a reload. */
+  reopen() {
+    const { passage } = this.asking.dataset;
+    if (!passage || this.latest || !this.form.dataset.mode) return;
+    const text = this.margin.editor()?.anchors.words() ?? this.form.elements.text.value;
+    const span = spanOf(passage, squeezed(text));
+    part(this.dialog, "[data-unquoted]").hidden = Boolean(span);
+    if (!span) return;
+    const offsets = [...text.matchAll(/\S/g)].map(({ index }) => index);
+    const [from, to] = [offsets[span.first], offsets[span.last] + 1];
+    this.quote({ before: text.slice(0, from), quote: text.slice(from, to), after: text.slice(to) });
+  }
+
+  /**
+   * The form gets the selected words only if readers have them already.
+   * @param {{ before: string, quote: string, after: string }} selected
+   */
+  quote({ before, quote, after }) {
+    const { dialog, asking } = this;
+    const words = {
       before: before.slice(-CONTEXT_CHARS),
       quote: quote.slice(0, CONTEXT_CHARS),
       after: after.slice(0, CONTEXT_CHARS),
     };
-  }
-
-  // The form gets the selected words only if readers have them already.
-  async begin() {
-    const { dialog, asking } = this;
-    const words = this.selected();
     this.latest = words;
     // The writer may type at once, and sending waits for the answer.
     const fill = (base = "", isKnown = false) => {
@@ -148,9 +181,6 @@ export class Threads {
       part(dialog, "[data-unquoted]").hidden = !isKnown || Boolean(base);
     };
     fill();
-    this.say(asking, "");
-    dialog.show();
-    asking.elements.text.focus({ preventScroll: true });
     if (!words.quote) return;
     this.checked = ask(this.form, `${this.address}quotable`, words).then(
       ({ base }) => fill(base, true),

@@ -5,6 +5,7 @@ const CONTEXT = 24;
 const DISTINCT = 32;
 const MOST_LINKED = 1000;
 const FACTOR = 0x01000193;
+const FRAGMENT = /^#(?:text-)?passage((?:-[0-9a-z]{1,7}){4}(?:(?:-[0-9a-z]{1,4}){2})?)$/;
 
 /** @typedef {{ node: Text, start: number }} Piece */
 
@@ -93,8 +94,10 @@ function sides(words, at, length) {
  * Make the fragment of a link to a selection. It has hashes alone, so it shows no words to outsiders.
  * @param {Range} range
  */
-export function fragmentOf(range) {
-  const { before, exact, after } = split(range);
+export const fragmentOf = (range) => fragmentFor(split(range));
+
+/** @param {{ before: string, exact: string, after: string }} parts The words, without white space. */
+export function fragmentFor({ before, exact, after }) {
   const [words, linked] = [before + exact + after, exact.slice(0, MOST_LINKED)];
   const all = places(words, linked.length, hash(linked));
   const numbers = [linked.length, hash(linked) >>> 0, ...sides(words, before.length, linked.length)];
@@ -107,13 +110,26 @@ export function fragmentOf(range) {
  * @param {string} fragment
  */
 export function rangeOf(fragment) {
-  const named = /^#(?:text-)?passage((?:-[0-9a-z]{1,7}){4}(?:(?:-[0-9a-z]{1,4}){2})?)$/.exec(fragment)?.[1];
-  if (!named || document.getElementById(fragment.slice(1))) return undefined;
-  const numbers = named.slice(1).split("-");
+  if (!FRAGMENT.test(fragment) || document.getElementById(fragment.slice(1))) return undefined;
+  const { pieces, words } = read();
+  const span = spanOf(fragment, words);
+  if (!span) return null;
+  const range = document.createRange();
+  range.setStart(...point(pieces, span.first, 0));
+  range.setEnd(...point(pieces, span.last, 1));
+  return range;
+}
+
+/**
+ * Find a passage's first and last character in words without white space.
+ * @param {string} fragment
+ * @param {string} words
+ */
+export function spanOf(fragment, words) {
+  const numbers = FRAGMENT.exec(fragment)?.[1]?.slice(1).split("-") ?? [];
   const [length = 0, wanted = 0, above, below, index = 0, count = 1] = numbers.map((one) =>
     parseInt(one, 36),
   );
-  const { pieces, words } = read();
   const all = length > 0 && length <= MOST_LINKED ? places(words, length, wanted | 0) : [];
   const fit = (/** @type {number} */ at) => {
     const [first, second] = sides(words, at, length);
@@ -128,11 +144,7 @@ export function rangeOf(fragment) {
       : count === 1 && whole.length === 1
         ? whole[0]
         : undefined;
-  if (at === undefined) return null;
-  const range = document.createRange();
-  range.setStart(...point(pieces, at, 0));
-  range.setEnd(...point(pieces, at + length - 1, 1));
-  return range;
+  return at === undefined ? null : { first: at, last: at + length - 1 };
 }
 
 /**

@@ -3,7 +3,7 @@ import { isNewVisit, recall, store } from "./stored.js";
 import { say } from "./toast.js";
 import { onView } from "./view.js";
 
-/** @typedef {{ action: string, text: string, start?: string, passage?: string, isSent?: boolean, view?: string }} Words */
+/** @typedef {{ action: string, text: string, start?: string, since?: string, passage?: string, isSent?: boolean, view?: string }} Words */
 /** @typedef {HTMLTextAreaElement & { form: HTMLFormElement }} Field */
 
 const FIELD = "form:not([data-editor]) [name=text]:not([type])";
@@ -24,17 +24,17 @@ function keyOf(/** @type {Field} */ { form }) {
 /** @param {string} key @param {Words} words @returns {Promise<void>} */
 async function follow(key, words) {
   const find = () => fieldsIn(document).find((field) => keyOf(field) === key);
-  const { action, text, start = "" } = words;
-  let reply = { text, start, fate: "stands" };
+  const { action, text, start = "", since = "" } = words;
+  let reply = { text, start, since, fate: "stands" };
   if (action.startsWith("/items/")) {
     const token = document.querySelector("[data-token]")?.getAttribute("data-token") ?? "";
-    const body = new URLSearchParams({ token, text, start, shown: find() ? "yes" : "" });
+    const body = new URLSearchParams({ token, text, start, since, shown: find() ? "yes" : "" });
     reply = await (await fetch(action.replace(/\w+$/, "unsent"), { method: "POST", body })).json();
   }
   if (kept.get(key) !== words || words.isSent || reply.fate === "waits") return;
   const isCleaned = reply.text.trim() !== text.trim();
   if (words.text !== text && (isCleaned || reply.fate === "merged")) return follow(key, words);
-  Object.assign(words, { start: reply.start }, isCleaned && { text: reply.text });
+  Object.assign(words, { start: reply.start, since: reply.since }, isCleaned && { text: reply.text });
   if (reply.fate === "ended") {
     kept.delete(key);
     if (reply.text) say("The page of your unsent comment was moved or erased. Your words are under Drafts.");
