@@ -117,7 +117,8 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Fri
         expect(hers.page.locator("#threads")).to_contain_text("Aloft, in circles.")
         expect(hers.page.get_by_label("Your answer")).to_have_value("Half a thought")
 
-        page.get_by_text("Add tags").click()
+        page.get_by_label("More", exact=True).click()
+        page.get_by_role("link", name="Add tags").click()
         for tag in ("birds", "night"):
             page.get_by_label("Add a tag").fill(tag)
             page.keyboard.press("Enter")

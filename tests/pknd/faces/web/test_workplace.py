@@ -66,6 +66,16 @@ async def test_a_team_shares_its_pins_and_each_member_has_their_own_favourites(t
             assert "Resin" not in (await bens.get("/viewed"))[1]
 
 
+async def test_a_page_offers_tags_in_its_menu_until_it_has_one(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as anns:
+        address = f"/items/{await page(ann, '# Rota')}"
+        assert re.search("Add to favourites ?Add tags", await words(anns, address, "more"))
+        assert "hidden" in part_of((await anns.get(address))[1], "taggings").attrib
+        await anns.send(f"{address}/tags", tag="duty")
+        assert "Add tags" not in await words(anns, address, "more")
+        assert "hidden" not in part_of((await anns.get(address))[1], "taggings").attrib
+
+
 @pytest.mark.slow
 async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("pknd.library.reading.shelf._VISIT_MS", 1000)
