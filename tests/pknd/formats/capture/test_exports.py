@@ -348,6 +348,12 @@ def test_xhtml_that_is_not_well_formed_keeps_its_words() -> None:
     assert markdown_of_xhtml(source) == "R&D  \na < b  \nc>de\n\nf"
 
 
+def test_a_table_of_data_stays_within_one_of_layout() -> None:
+    data = "<table><tr><th>a</th><th>b</th></tr><tr><td>1</td><td>2</td></tr></table>"
+    layout = f"<table><tr><th colspan=2>Both</th></tr><tr><td>{data}</td><td>{data}</td></tr></table>"
+    assert markdown_of_html(layout) == "Both" + 2 * "\n\n| a | b |\n| --- | --- |\n| 1 | 2 |"
+
+
 def test_html_becomes_markdown() -> None:
     table = "<table><tr><th>a</th><th>b|c</th></tr><tr><td>1</td><td><p>2</p><p>3</p></td></tr></table>"
     assert markdown_of_html(table) == "| a | b\\|c |\n| --- | --- |\n| 1 | 2<br>3 |"
