@@ -206,7 +206,7 @@ def _is_excluded(
     item = held.record.body
     if not isinstance(item, Item):
         return True
-    if any(held.rowid in index.documents(term.stems)[0] for term in query.excluded):
+    if any(held.rowid in index.documents(term.stems) for term in query.excluded):
         return True
     if not query.excluded_phrases:
         return False

@@ -63,7 +63,7 @@ class CompoundParts:
             found = set(_compounds(listed, term.word, spoken, index))
             words = sorted(sorted(found), key=len)[:_MOST_COMPOUNDS]
             if stems := index.held(stems_of_words(words, spoken) - term.stems):
-                docs = index.documents(stems)[0].tolist()
+                docs = index.documents(stems).tolist()
                 if len(in_other_languages(db, docs, spoken)) < len(docs):
                     wider = wider.also_matching({term.word: stems}, words)
         return None if wider is query else wider
@@ -100,7 +100,7 @@ def by_parts(
 ) -> dict[int, LocalHit]:
     """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
     whole = set(index.with_all(term.stems for term in query.telling))
-    compounded = set(index.documents(wider.stems - query.stems)[0].tolist()) - whole
+    compounded = set(index.documents(wider.stems - query.stems).tolist()) - whole
     if not (compounded := compounded.difference(in_other_languages(db, [*compounded], _LANGUAGES))):
         return {}
     wide = Matches(db, wider, statistics_of(db, wider, index), index).scores_of(compounded)

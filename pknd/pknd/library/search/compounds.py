@@ -97,7 +97,7 @@ def parted(
     found = [verb for word in dict.fromkeys(words) if (verb := _with_particle(db, index, word, text_of))]
     for word, first, second in cuts:
         for one, other in product(first & held, second & held):
-            both = np.intersect1d(index.documents([one])[0], index.documents([other])[0], assume_unique=True)
+            both = np.intersect1d(index.documents([one]), index.documents([other]), assume_unique=True)
             docs = with_stems_in_a_row(db, both[-_MOST_EXAMINED:].tolist(), (one, other), most=_MOST_FOUND)
             if docs:
                 found.append(Parted(word, (one, other), tuple(docs)))
@@ -111,7 +111,7 @@ def _with_particle(db: sqlite3.Connection, index: IndexReader, word: str, text_o
         return None
     written = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
     docs, chars = [], 0
-    for doc in reversed(index.documents(stems)[0][-_MOST_READ:].tolist()):
+    for doc in reversed(index.documents(stems)[-_MOST_READ:].tolist()):
         held = get_row(db, doc)
         if held is not None and isinstance(item := held.record.body, Item):
             text = text_of(db, held) or ""

@@ -65,6 +65,8 @@ def _codes_in(typed: str) -> tuple[Sought, ...]:
 def sought_as_typed(query: Query) -> Sought:
     """Seek all words of a query in their order, and its options such as `-n` with their dashes."""
     phrase = sought_phrase(query.words)
+    if "-" not in query.text:
+        return phrase
     typed = {*_OPTION.findall(query.text), *(f"-{part.rstrip('*')}" for part in excluded_parts(query.text))}
     options = [re.compile(rf"(?i)(?<![\w-]){re.escape(one)}") for one in typed]
     return phrase._replace(is_in=lambda text: all(one.search(text) for one in options) and phrase.is_in(text))

@@ -325,7 +325,9 @@ class Queries:
         query = understood.query
         left_out = self._strangers.left_out(db, view.distances, withheld)
         statistics = statistics_of(db, query, index, left_out)
-        sent = sent_part(query, told_statistics(db, query, index, left_out))
+        sent = None
+        if request.scope is not Scope.LOCAL:
+            sent = sent_part(query, told_statistics(db, query, index, left_out))
         return Findings(query, statistics, sent, wanted, understood)
 
     def _candidates(

@@ -51,7 +51,7 @@ class LeftOut:
         known = self._frequencies.get((stems, public_only))
         if known is not None:
             return known
-        found = index.documents(stems)
+        found = index.documents(stems), index.documents(stems, public_only=True)
         for public, docs in zip((False, True), found, strict=True):
             if len(self._frequencies) < _MOST_REMEMBERED:
                 self._frequencies[(stems, public)] = len(docs) - self.count(docs)

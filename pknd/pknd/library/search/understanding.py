@@ -84,7 +84,7 @@ def suggestions(
     if not words:
         return []
     telling = [term for term in query.terms if not stop_languages(term.word)][:_MOST_CONTEXT]
-    context = [index.documents(term.stems)[0] for term in telling]
+    context = [index.documents(term.stems) for term in telling]
     found = (_suggestion(db, index, word, context, langs, wanted, text_of) for word in words[:MOST_WORDS])
     return [one for one in found if one is not None]
 
@@ -99,7 +99,7 @@ def _suggestion(
     text_of: TextOf,
 ) -> Meant | None:
     meant = stems_of_slips(word, langs)
-    docs = {stem: index.documents([stem])[0] for stem in index.held(meant)}
+    docs = {stem: index.documents([stem]) for stem in index.held(meant)}
     # The share of each other word's documents: a rare word says most.
     fit = {
         stem: sum(float(are_among(others, docs[stem]).mean()) for others in context if len(others))

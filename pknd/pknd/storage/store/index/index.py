@@ -291,14 +291,12 @@ class IndexReader:
         both, _ = longest.among(others)
         return (longest.public if public_only else len(longest)) - stale + len(others) - int(both.sum())
 
-    def documents(self, stems: Iterable[int]) -> tuple[Words, Words]:
-        """Return all documents with any of the stems, and the public ones among them."""
-        parts = [entries for stem in stems for entries in self.list_of(stem).entries()]
-        every, public = (_documents(parts, public_only=only) for only in (False, True))
-        if not self.forgotten:
-            return every, public
-        gone = np.array(list(self.forgotten), np.uint32)
-        return every[~are_among(every, gone)], public[~are_among(public, gone)]
+    def documents(self, stems: Iterable[int], *, public_only: bool = False) -> Words:
+        """Return the documents with any of the stems."""
+        docs = _documents(
+            [entries for stem in stems for entries in self.list_of(stem).entries()], public_only
+        )
+        return docs[~are_among(docs, np.array(list(self.forgotten), np.uint32))] if self.forgotten else docs
 
     def names(self, stems: Collection[int], docs: Collection[int]) -> dict[int, dict[int, int]]:
         """Map each document to the `Name` of those stems that its title or tags have."""
@@ -320,14 +318,14 @@ class IndexReader:
     def with_all(self, terms: Iterable[frozenset[int]]) -> list[int]:
         """List the documents that have a stem of each term."""
         rarest, *others = sorted(terms, key=lambda stems: sum(len(self.list_of(stem)) for stem in stems))
-        docs = self.documents(rarest)[0]
+        docs = self.documents(rarest)
         for stems in others:
             if not len(docs):
                 break
             # Only probe the longest list, instead of reading it.
             *rest, longest = sorted(filter(self.list_of, stems), key=lambda stem: len(self.list_of(stem)))
             held = self.list_of(longest).among(docs)[0]
-            docs = docs[held | are_among(docs, self.documents(rest)[0]) if rest else held]
+            docs = docs[held | are_among(docs, self.documents(rest)) if rest else held]
         return list(docs.tolist())
 
     def held(self, stems: Iterable[int]) -> frozenset[int]:
