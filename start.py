@@ -83,6 +83,9 @@ class Installation:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="uv run start.py", description=__doc__, allow_abbrev=False)
     parser.add_argument("--assistants", action="store_true", help="add what `pkn mcp` needs; updates keep it")
+    parser.add_argument(
+        "--speech", action="store_true", help="add the recognition of speech; updates keep it"
+    )
     parser.add_argument("--without-editor", action="store_true", help="update even if the editor gets lost")
     parser.add_argument("--uninstall", action="store_true", help="remove pkn and its icon; your data stays")
     given, words = parser.parse_known_args()
@@ -100,7 +103,9 @@ def main() -> None:
             f"{other} was not installed by uv, and nothing has changed.\n"
             "First run `pkn down`, and `pipx uninstall pknd` or `pip uninstall pknd`. Your data stays."
         )
-    has_assistants = pkn.receipt.exists() and '["assistants"]' in pkn.receipt.read_text("utf-8")
+    receipt = pkn.receipt.read_text("utf-8") if pkn.receipt.exists() else ""
+    had = " ".join(re.findall(r"extras = (\[.*?\])", receipt))
+    extras = ",".join(one for one in ("assistants", "speech") if vars(given)[one] or f'"{one}"' in had)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         work = Path(name)
         wheel, no_editor = _build(work)
@@ -108,7 +113,7 @@ def main() -> None:
             raise Failed(
                 f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor."
             )
-        requirement = f"pknd{'[assistants]' if given.assistants or has_assistants else ''} @ {wheel.as_uri()}"
+        requirement = f"pknd{extras and f'[{extras}]'} @ {wheel.as_uri()}"
         # A trial fills uv's cache, and meets most faults while the old daemon still runs.
         print("Fetching the libraries. The first time, this takes some minutes.", flush=True)
         trial = Installation(work / "tools", work / "commands")

@@ -38,6 +38,7 @@ BY_NAME = (
     "meaning_at_size",
     "organisations",
     "quotes",
+    "recognition",
     "reconciliation",
     "retraction",
     "sections",

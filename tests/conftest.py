@@ -30,6 +30,7 @@ _DEFERRED_FILE = re.compile(rb"^pytestmark = (?:.*|\[\s+pytest\.)mark\.(?:slow|l
 _PROGRAMS = {
     "dunst": ("dunst", "dbus-daemon", "Xvfb", "xdotool"),
     "avahi": ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare"),
+    "tesseract": ("tesseract",),
     "engines": ("firefox-esr", "WebKitWebDriver", "Xvfb"),
 }
 
@@ -82,6 +83,10 @@ def _lacks(what: str) -> str | None:
         from tests.support.models import why_no_model
 
         return why_no_model()
+    if what == "speech":
+        from tests.support.models import why_no_speech
+
+        return why_no_speech()
     if what == "release":
         from tests.support.released import why_no_release
 

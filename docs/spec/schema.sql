@@ -161,6 +161,9 @@ CREATE TRIGGER embedding_went AFTER DELETE ON document BEGIN
 END;
 CREATE TRIGGER passage_index_went AFTER DELETE ON document
 BEGIN DELETE FROM passage_index WHERE doc = old.doc; END;
+CREATE TRIGGER recognised_document_came AFTER INSERT ON document WHEN EXISTS
+    (SELECT 1 FROM record WHERE mark = 'words' AND item = (SELECT item FROM record WHERE rowid = new.doc))
+BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.doc); END;
 CREATE TRIGGER summary_to_embed AFTER INSERT ON document WHEN EXISTS (SELECT 1 FROM embedding_model)
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 0); END;
 CREATE TRIGGER term_vector_went AFTER DELETE ON document
@@ -203,6 +206,12 @@ CREATE TABLE draft_file (
     data BLOB NOT NULL,
     PRIMARY KEY (draft, name)
 );
+
+CREATE TABLE dropped_part (
+    id BLOB PRIMARY KEY,
+    audience TEXT,
+    scope BLOB NOT NULL
+) WITHOUT ROWID;
 
 CREATE TABLE early_file (
     file BLOB PRIMARY KEY,
@@ -604,6 +613,9 @@ CREATE INDEX payload_cid ON payload(cid);
 CREATE INDEX payload_missing ON payload(complete) WHERE NOT complete;
 CREATE TRIGGER document_file_went AFTER UPDATE OF complete ON payload WHEN NOT new.complete
 BEGIN DELETE FROM document_text WHERE doc = new.record; END;
+CREATE TRIGGER recognised_file_came_or_went AFTER UPDATE OF complete ON payload WHEN EXISTS
+    (SELECT 1 FROM record WHERE mark = 'words' AND item = (SELECT item FROM record WHERE rowid = new.record))
+BEGIN INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = new.record; END;
 CREATE TRIGGER rendering_without_content AFTER UPDATE OF complete ON payload WHEN NOT new.complete BEGIN
     DELETE FROM rendering WHERE item IN (
         SELECT item FROM rendering_source WHERE source = (SELECT item FROM record WHERE rowid = new.record)
@@ -723,6 +735,13 @@ CREATE TABLE recent_posting (
     entries BLOB NOT NULL
 );
 
+CREATE TABLE recognition (
+    record INTEGER PRIMARY KEY REFERENCES record ON DELETE CASCADE,
+    kind TEXT,
+    is_done INTEGER NOT NULL DEFAULT 0,
+    problem TEXT
+);
+
 CREATE TABLE recomputation (
     name TEXT PRIMARY KEY,
     done INTEGER NOT NULL DEFAULT 0
@@ -818,6 +837,12 @@ CREATE TRIGGER news_change_5 AFTER DELETE ON record WHEN EXISTS (SELECT 1 FROM n
 CREATE TRIGGER place_arrived AFTER INSERT ON record WHEN new.kind = 'place' AND new.item NOT NULL
     AND (new.sets_trash OR EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;'))
 BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
+CREATE TRIGGER recognised_version_came AFTER INSERT ON record
+    WHEN new.kind = 'file' AND EXISTS (SELECT 1 FROM record WHERE mark = 'words' AND item = new.item)
+BEGIN
+    INSERT OR IGNORE INTO unread_document (doc)
+        SELECT doc FROM record CROSS JOIN document ON doc = record.rowid WHERE item = new.item;
+END;
 CREATE TRIGGER rendering_without_record AFTER DELETE ON record BEGIN
     DELETE FROM rendering WHERE item IN (SELECT item FROM rendering_source WHERE source = old.item);
 END;

@@ -158,6 +158,10 @@ class Processes(ABC):
     def lower_priority(self, niceness: int) -> None:
         """Let this process yield to the user's work: from 1, a little, to 19, wholly."""
 
+    @abstractmethod
+    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+        """Let a process yield to all others, and limit its memory where the system can. It may have ended."""
+
     def lower_thread_priority(self) -> None:
         """Let the calling thread yield to the others."""
 

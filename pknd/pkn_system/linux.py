@@ -72,6 +72,18 @@ class Linux(Posix):
         # A heap for each thread would keep 2 to 3 MiB unused, and the interpreter runs one at a time.
         _call_glibc("mallopt", _ARENAS, 1)
 
+    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+        import resource
+
+        super().restrain(pid, niceness, memory_bytes)
+        # The kernel may share the CPU among sessions first. A process's own niceness then does nothing.
+        with suppress(OSError):
+            if os.getsid(pid) == pid:
+                Path(f"/proc/{pid}/autogroup").write_text(str(niceness), "ascii")
+        for limit, value in {resource.RLIMIT_AS: memory_bytes, resource.RLIMIT_CORE: 0}.items():
+            with suppress(ValueError, OSError):  # a lower limit holds already
+                resource.prlimit(pid, limit, (value, value))
+
     def lower_thread_priority(self) -> None:
         with suppress(OSError):
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), _THREAD_NICENESS)

@@ -110,6 +110,10 @@ class Posix(System):
     def lower_priority(self, niceness: int) -> None:
         os.nice(niceness)
 
+    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+        with suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, pid, niceness)
+
     def confine(self, memory_bytes: int) -> None:
         import resource
 

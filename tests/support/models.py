@@ -1,22 +1,37 @@
-"""The real English model. Hugging Face's cache keeps it between tests and runs."""
+"""Real models. Hugging Face's cache keeps them between tests and runs."""
 
 from __future__ import annotations
 
+import subprocess
 from functools import cache
 from pathlib import Path
 
-from pknd.formats.embedding.embedder import Download
-from pknd.formats.embedding.models import ModelError
+from pknd.formats.embedding.models import PUBLISHED
+from pknd.formats.hub.download import Download, ModelError
+from pknd.formats.recognition import speech
+from pknd.formats.recognition.programs import Missing
 
 
 @cache
 def english_model() -> Path:
-    return Download("system").folder_of("english")
+    return Download("system").folder_of(PUBLISHED["english"])
 
 
 def why_no_model() -> str | None:
     try:
         english_model()
     except ModelError as error:
+        return str(error)
+    return None
+
+
+@cache
+def why_no_speech() -> str | None:
+    try:
+        filters = subprocess.run([speech.find_ffmpeg(), "-filters"], capture_output=True, check=True).stdout
+        if b" flite " not in filters:
+            return "this ffmpeg has no synthetic voice"
+        Download("system").folder_of(speech.PUBLISHED["tiny"])
+    except (Missing, ModelError) as error:
         return str(error)
     return None

@@ -15,6 +15,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import wait_for_model
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip, columns
+from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.routes import Route
 from pkn_protocol.control.status import (
@@ -77,7 +78,8 @@ def get_setting(app: App, key: str) -> None:
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
     """Change a setting."""
-    if key == "meaning" and value.lower() not in ("", OFF, *MODEL_BYTES) and Path(value).is_dir():
+    models = {"meaning": (OFF, *MODEL_BYTES), "speech_model": (*recognition.MODEL_BYTES,)}.get(key)
+    if models and value.lower() not in ("", *models) and Path(value).is_dir():
         value = str(Path(value).resolve())
     _show_changed(app, *_ask(app, SET_SETTING, "set", key, value))
 
@@ -106,5 +108,7 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     app.say(f"{harmless(setting.key)} = {harmless(setting.value)}")
     if setting.key == "meaning" and running:
         wait_for_model(app)
+    if setting.key == "recognise" and setting.value != recognition.OFF:
+        app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
     if setting.needs_restart and running:
         app.note(f"the new value applies from the next start on: {typed('down')}, then {typed('up')}")

@@ -13,6 +13,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.drafts import discard
 from pkn_cli.editing import file_given, folder_of_files, with_whole_text
 from pkn_cli.failures import Failure
+from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
@@ -26,6 +27,7 @@ from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequ
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.recognition import CORRECT, CorrectRequest
 from pkn_protocol.control.references import split_version
 
 
@@ -37,6 +39,7 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a notes.md",
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit Shopping --append '- oat milk'",
+        "pkn edit talk.mp4 --correct 'Ren olds' Reynolds",
         "pkn edit h2kq7xmv3a@3",
         "pkn edit h2kq7xmv3a --to team",
         "pkn edit hr/ --folder people --team aero",
@@ -49,6 +52,12 @@ from pkn_protocol.control.references import split_version
 @click.argument("item", metavar="ITEM|FOLDER/")
 @click.argument("source", metavar="[FILE|-]", required=False, type=click.Path(allow_dash=True))
 @click.option("-a", "--append", metavar="TEXT", help="Add this at the end; - reads it from standard input.")
+@click.option(
+    "--correct",
+    nargs=2,
+    metavar="WRONG RIGHT",
+    help="Replace words that were recognised in a recording or scan.",
+)
 @click.option("--title", metavar="T", help="New title. An empty one removes a folder's title.")
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="New tag, in place of all old ones; repeatable."
@@ -80,6 +89,7 @@ def edit(
     item: str,
     source: str | None,
     append: str | None,
+    correct: tuple[str, str] | None,
     title: str | None,
     tags: tuple[str, ...],
     folder: str | None,
@@ -126,8 +136,16 @@ def edit(
     positions = (before is not None) + (after is not None) + first
     if append is not None and (source or audience or discard_draft):
         raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
+    has_change = any((source, append, title, tags, folder, positions, no_tags, lang, kind, suggest, audience))
+    if correct is not None:
+        if has_change or discard_draft:
+            raise click.UsageError("--correct goes with no other change")
+        app.say(
+            f"corrected in {count(app.answer(CORRECT.of(item), CorrectRequest(*correct)).places, 'place')}"
+        )
+        return
     if discard_draft:
-        if any((source, title, tags, folder, positions, no_tags, lang, kind, suggest, audience)):
+        if has_change:
             raise click.UsageError("--discard-draft goes with no other change")
         discard(app, item)
         return

@@ -17,6 +17,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
+from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.tables import print_fields
 from pkn_cli.service.manager import installed
 from pkn_protocol.control.status import NEWER_RELEASE, STATUS, NightlyBackup, Recovered
@@ -73,9 +74,12 @@ def status(app: App, review: bool, yes: bool) -> None:
                 f"and {size(about.index_bytes)} of indexes (these two at most {size(about.max_disk_bytes)})",
             ),
             ("meaning", state_line(about.meaning)),
+            ("recognise", recognition_line(about.recognition)),
             ("backup", _backup(about.backup)),
         ]
     )
+    for line in failure_lines(about.recognition):
+        app.note(line)
     note_waiting_joins(app)
     note_undelivered(app, about.undelivered)
     for heard in about.last_heard:

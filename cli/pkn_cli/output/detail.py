@@ -66,6 +66,8 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
                 yield ""
             yield line
     yield from _spoken_lines(item.spoken)
+    if item.recognised:
+        yield from ("", dim("(a program recognised words in this file, so some may be wrong)"))
     if item.text_state is TextState.CUT:
         yield ""
         yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"

@@ -81,22 +81,17 @@ class WindowsProcesses(Processes):
         # The one class below this would starve beside any busy program.
         win32process.SetPriorityClass(win32api.GetCurrentProcess(), win32process.BELOW_NORMAL_PRIORITY_CLASS)
 
+    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+        with suppress(pywintypes.error):
+            process = win32api.OpenProcess(win32con.PROCESS_ALL_ACCESS, False, pid)
+            win32process.SetPriorityClass(process, win32process.BELOW_NORMAL_PRIORITY_CLASS)
+            # A package manager's command may only start the real program.
+            _limit(process, memory_bytes, processes=4)
+
     @os_errors()
     def confine(self, memory_bytes: int) -> None:
         process = win32api.GetCurrentProcess()
-        job: Any = win32job.CreateJobObject(None, "")  # type: ignore[func-returns-value]
-        limits = win32job.QueryInformationJobObject(job, win32job.JobObjectExtendedLimitInformation)
-        limits["ProcessMemoryLimit"] = memory_bytes
-        limits["BasicLimitInformation"] |= {
-            "ActiveProcessLimit": 1,
-            "LimitFlags": win32job.JOB_OBJECT_LIMIT_PROCESS_MEMORY
-            | win32job.JOB_OBJECT_LIMIT_ACTIVE_PROCESS
-            | win32job.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION,
-        }
-        win32job.SetInformationJobObject(job, win32job.JobObjectExtendedLimitInformation, limits)
-        win32job.AssignProcessToJobObject(job, process)
-        # The job lives on, and without a handle its limits cannot be lifted.
-        job.Close()
+        _limit(process, memory_bytes, processes=1)
         token = win32security.OpenProcessToken(process, win32security.TOKEN_ADJUST_DEFAULT)
         low = win32security.ConvertStringSidToSid(_LOW_INTEGRITY), win32security.SE_GROUP_INTEGRITY
         win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low)
@@ -107,3 +102,19 @@ class WindowsProcesses(Processes):
             faulthandler.dump_traceback_later(seconds, exit=True)
         else:
             faulthandler.cancel_dump_traceback_later()
+
+
+def _limit(process: int, memory_bytes: int, *, processes: int) -> None:
+    job: Any = win32job.CreateJobObject(None, "")  # type: ignore[func-returns-value]
+    limits = win32job.QueryInformationJobObject(job, win32job.JobObjectExtendedLimitInformation)
+    limits["ProcessMemoryLimit"] = memory_bytes
+    limits["BasicLimitInformation"] |= {
+        "ActiveProcessLimit": processes,
+        "LimitFlags": win32job.JOB_OBJECT_LIMIT_PROCESS_MEMORY
+        | win32job.JOB_OBJECT_LIMIT_ACTIVE_PROCESS
+        | win32job.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION,
+    }
+    win32job.SetInformationJobObject(job, win32job.JobObjectExtendedLimitInformation, limits)
+    win32job.AssignProcessToJobObject(job, process)
+    # The job lives on, and without a handle its limits cannot be lifted.
+    job.Close()

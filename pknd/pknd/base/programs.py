@@ -4,15 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import threading
+from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import IO
 
 from pkn_system import system
 
+_USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
+"""A daemon that starts at login may lack them in its PATH."""
 _CHUNK_BYTES = 65536
 _DRAIN_SECONDS = 3.0
 """Time to read the rest after a program's end. One that it has started may hold the pipe for good."""
+
+
+def find_program(name: str, *windows_folders: str) -> str | None:
+    """Find an installed program, also in the folders where its installer puts it."""
+    tops = [top for key in ("LOCALAPPDATA", "PROGRAMFILES") if (top := os.environ.get(key))]
+    # An installer adds its folder to PATH, but a running daemon keeps its old PATH.
+    installed = [Path(top, folder) for folder in (*windows_folders, "Microsoft/WinGet/Links") for top in tops]
+    places = (shutil.which(name, path=folder) for folder in (None, *_USUAL_FOLDERS, *installed))
+    return next(filter(None, places), None)
 
 
 async def output_of(*command: str, with_errors: bool = False) -> bytes:

@@ -94,6 +94,7 @@ class StatusReport:
             alerts=await self.alerts(),
             old_trust=self.old_trust(),
             meaning=await self._library.meaning.state(),
+            recognition=await self._library.recognition.state(),
             undelivered=await self._network.deliveries.checked(),
             last_heard=await self._network.deliveries.last_heard(),
             to_read=sum(one.waits for one in asked),

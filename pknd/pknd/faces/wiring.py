@@ -70,6 +70,7 @@ class FacesWing:
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(lambda: env.store.read(missed_edit_alerts))
         report.add_check(library.meaning.alerts)
+        report.add_check(library.recognition.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.mailboxes.alerts)
         report.add_check(self.review.alerts)

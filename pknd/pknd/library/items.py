@@ -37,11 +37,13 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.places import Placement
+from pkn_protocol.records.recognised import kind_of
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
 from pknd.library.contents.payloads import keeps_place
@@ -87,7 +89,7 @@ from pknd.library.sign_offs.ledger import standing_of
 from pknd.library.sources.files import file_of, note_on_edit
 from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
-from pknd.library.versions.editors import check_may_edit, check_not_ended, way_to_edit
+from pknd.library.versions.editors import check_may_edit, check_not_ended, may_correct, way_to_edit
 from pknd.library.versions.history import history_of
 from pknd.library.versions.item_text import ItemText, held_versions
 from pknd.library.versions.shown_text import fetch_shown, fetch_versions, joined_payload, with_joined
@@ -404,8 +406,10 @@ class Items:
                 await self.contents.bring(held, max(began + timeout_s - self._env.monotonic(), 0.0))
         if fetch and is_recording(held):
             for transcript in (await self._env.store.read(lambda db: joined_files(db, held)))[1:2]:
-                with contextlib.suppress(DomainError):
-                    await self.contents.bring(transcript, max(began + timeout_s - self._env.monotonic(), 0.0))
+                left = max(began + timeout_s - self._env.monotonic(), 0.0)
+                if (payload := body_of(transcript.record).payload) and payload.size <= ANALYSED_TEXT_BYTES:
+                    with contextlib.suppress(DomainError):
+                        await self.contents.bring_once(transcript, left)
         return await self._described(held, joined, hidden=hidden, related=related, page=page)
 
     async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
@@ -455,6 +459,8 @@ class Items:
                 detail,
                 related=self._similar(db, held) if related else (),
                 passing=self._passing(db, held),
+                may_correct=bool(kind_of(held.record) or detail.recordings)
+                and may_correct(state_of(db, held.record.item_id), view),
                 sign_offs=standing_of(
                     db, files, view, held.record.item_id, joined.ids if joined else [held.record.id]
                 ),

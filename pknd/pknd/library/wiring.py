@@ -34,6 +34,9 @@ from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
 from pknd.library.reading.summaries import online_holders
+from pknd.library.recognition.corrections import Corrections
+from pknd.library.recognition.retracting import retract_dropped_parts
+from pknd.library.recognition.service import Recognition
 from pknd.library.referrals import Referrals
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
@@ -124,6 +127,8 @@ class LibraryWing:
         self.news = NewsFeed(
             env, config, people, gatherer, holders, lambda: self.sign_offs.to_read(), self.referrals.passing
         )
+        self.recognition = Recognition(env, config, publisher, items.contents)
+        self.corrections = Corrections(env.store, publisher)
         self.templates = Templates(env, items, self.shelf)
         self.editing = Editing(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
@@ -154,6 +159,8 @@ class LibraryWing:
             "writers": colleagues.run,
             "copies": copies.run,
             "meaning": meaning.run,
+            "recognition": self.recognition.run,
+            "dropped parts": partial(retract_dropped_parts, env.store, publisher),
             "news": gatherer.run,
             "watching": self.watching.run,
             "shelf": self.shelf.run,

@@ -421,6 +421,9 @@ class ItemDetail:
     """The entry of a feed for which this recording or transcript was downloaded."""
     offers_transcript: bool = field(default=False, kw_only=True)
     """The feed has a transcript of this entry that is not downloaded."""
+    recognised: bool = field(default=False, kw_only=True)
+    """A program has recognised words in the file. They are in `document_text`, and in `spoken`."""
+    may_correct: bool = field(default=False, kw_only=True)
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from enum import StrEnum
 
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.recognition import RecognitionState
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.values import dataclass
 
@@ -114,6 +116,7 @@ class Status:
     alerts: tuple[Alert, ...] = ()
     old_trust: str | None = None
     meaning: MeaningState | None = None
+    recognition: RecognitionState | None = field(default=None, kw_only=True)
     to_read: int = 0
     """The number of requests to read that wait for the user."""
     index_bytes: int = 0

@@ -21,8 +21,9 @@ from pkn_cli.assistants import Allowed, server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
-from pknd.formats.embedding.embedder import Download, Embedder
-from pknd.formats.embedding.models import CONFIG, LENGTH, PUBLISHED, WEIGHTS, ModelError, fingerprint
+from pknd.formats.embedding.embedder import Embedder
+from pknd.formats.embedding.models import LENGTH, PUBLISHED, fingerprint
+from pknd.formats.hub.download import CONFIG, WEIGHTS, Download, ModelError
 from pknd.library.search.meaning.indexer import sentences_in
 from pknd.library.search.meaning.model import Model
 from pknd.library.search.second_try import final_result
@@ -363,7 +364,7 @@ def hub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: Any) -> None:
     download = Download(hub.address)
     with pytest.raises(ModelError, match="not the file that its makers published"):
-        download.folder_of("english")
+        download.folder_of(PUBLISHED["english"])
     assert download.received
     # Only a proxy is sent whole addresses.
     assert all(path.startswith("http://") and "hf_mine" not in head for path, head in hub.asked)

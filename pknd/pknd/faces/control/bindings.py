@@ -34,6 +34,7 @@ from pkn_protocol.control import (
     phones,
     query,
     readers,
+    recognition,
     remarks,
     review,
     roles,
@@ -200,6 +201,7 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
     bind(remarks.TAG, to.library.remarks.tag)
+    bind(recognition.CORRECT, to.library.corrections.correct)
     bind(remarks.SHARE, to.library.referrals.share)
 
 

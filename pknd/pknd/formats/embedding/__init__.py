@@ -1,1 +1,1 @@
-"""Sentence models: their download, and the process that turns texts into vectors."""
+"""Sentence models, and the process that turns texts into vectors."""

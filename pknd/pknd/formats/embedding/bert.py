@@ -5,22 +5,17 @@ Activations have a column for each token. The texts of a batch lie side by side,
 
 from __future__ import annotations
 
-import json
 import math
-import os
 from collections.abc import Mapping, Sequence
 from itertools import accumulate, pairwise
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
-from pknd.formats.embedding.models import ModelError
+from pknd.formats.hub.download import ModelError
+from pknd.formats.hub.tensors import Floats, Tensors
 
-Floats: TypeAlias = NDArray[np.float32]
-_TYPES = {"F32": "<f4", "F16": "<f2"}
-_MOST_HEADER_BYTES = 1024 * 1024
 _CACHED_FLOATS = 32 * 1024
 """Several passes over an array are made in pieces that stay in the CPU's cache."""
 _LANES = 16
@@ -30,41 +25,8 @@ _SAFE_EXPONENT = 80.0
 _GELU = math.sqrt(2 / math.pi)
 
 
-class _Tensors:
-    """An open file of weights. Rows are read on demand, which keeps the vocabulary out of memory."""
-
-    def __init__(self, path: Path) -> None:
-        self._file = path.open("rb", buffering=0)
-        self._stamp = self._stamp_now()
-        length = min(int.from_bytes(self._file.read(8), "little"), _MOST_HEADER_BYTES)
-        header = json.loads(self._file.read(length))
-        self._header = {name.removeprefix("bert."): entry for name, entry in header.items()}
-        self._start = 8 + length
-
-    def whole(self, name: str) -> Floats:
-        shape = self._header[name]["shape"]
-        return self._read(name, 0, math.prod(shape)).reshape(shape[0], -1)
-
-    def rows(self, name: str, numbers: Sequence[int]) -> Floats:
-        if self._stamp_now() != self._stamp:
-            raise ModelError("the model's files have changed")
-        width = self._header[name]["shape"][1]
-        read = {number: self._read(name, number * width, width) for number in set(numbers)}
-        return np.array([read[number] for number in numbers])
-
-    def _read(self, name: str, first: int, count: int) -> Floats:
-        entry = self._header[name]
-        kind = np.dtype(_TYPES[entry["dtype"]])
-        self._file.seek(self._start + entry["data_offsets"][0] + first * kind.itemsize)
-        return np.frombuffer(self._file.read(count * kind.itemsize), kind, count).astype(np.float32)
-
-    def _stamp_now(self) -> tuple[int, int]:
-        found = os.fstat(self._file.fileno())
-        return found.st_size, found.st_mtime_ns
-
-
 class _Linear:
-    def __init__(self, tensors: _Tensors, name: str, scale: float = 1.0) -> None:
+    def __init__(self, tensors: Tensors, name: str, scale: float = 1.0) -> None:
         self._weight = tensors.whole(f"{name}.weight") * np.float32(scale)
         self._bias = tensors.whole(f"{name}.bias") * np.float32(scale)
 
@@ -75,7 +37,7 @@ class _Linear:
 
 
 class _Norm:
-    def __init__(self, tensors: _Tensors, name: str, epsilon: float) -> None:
+    def __init__(self, tensors: Tensors, name: str, epsilon: float) -> None:
         self._weight, self._bias = tensors.whole(f"{name}.weight"), tensors.whole(f"{name}.bias")
         self._mean = np.full(len(self._weight), 1 / len(self._weight), np.float32)
         self._epsilon = epsilon
@@ -90,7 +52,7 @@ class _Norm:
 
 
 class _Layer:
-    def __init__(self, tensors: _Tensors, name: str, config: Mapping[str, Any]) -> None:
+    def __init__(self, tensors: Tensors, name: str, config: Mapping[str, Any]) -> None:
         self._heads, epsilon = config["num_attention_heads"], config["layer_norm_eps"]
         # With log2(e) in the queries, the softmax can use the quicker exp2.
         scale = math.sqrt(self._heads / config["hidden_size"]) * math.log2(math.e)
@@ -145,7 +107,7 @@ class Bert:
         positions = config.get("position_embedding_type", "absolute")
         if (config.get("model_type"), config.get("hidden_act"), positions) != ("bert", "gelu", "absolute"):
             raise ModelError(f"the model in {weights.parent} is no plain BERT model, such as MiniLM")
-        self._tensors = tensors = _Tensors(weights)
+        self._tensors = tensors = Tensors(weights, "bert.")
         self._positions = tensors.whole("embeddings.position_embeddings.weight")
         self._positions += tensors.whole("embeddings.token_type_embeddings.weight")[0]
         self._norm = _Norm(tensors, "embeddings.LayerNorm", config["layer_norm_eps"])

@@ -1,9 +1,8 @@
-"""The daemon's side of the processes that download and run a model. All methods block."""
+"""The daemon's side of the process that runs a model. All methods block."""
 
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -11,16 +10,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.values import value_class
-from pknd.base.worker import Pipes, Worker, WorkerFailed
-from pknd.formats.embedding.models import PROGRESS, ModelError
+from pknd.base.worker import Worker, WorkerFailed
+from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
 _SECONDS = 120.0
 """For a request. It needs a tenth of a second, but other programs come first."""
-_DOWNLOAD_SECONDS = 12 * 3600.0
-"""The client itself gives up on a silent server."""
 _MOST_DIMENSIONS = 4096
-_MESSAGE_BYTES = 1000
 _ENVIRONMENT = {
     **dict.fromkeys(("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "VECLIB_MAXIMUM_THREADS"), "1"),
     # Otherwise glibc gives the arrays of each layer back to the system, and the next one faults them in.
@@ -60,7 +56,7 @@ class Embedder:
         """Embed texts, each a title followed by sentences, or raise `ModelError`."""
         request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
         try:
-            reply = self.worker.ask(request, _fail)
+            reply = self.worker.ask(request, raise_failure)
             self._last_replier = self.worker.pid
             return self._decoded(reply, texts)
         except WorkerFailed as error:
@@ -80,38 +76,3 @@ class Embedder:
         if not (fitting and sound and width <= _MOST_DIMENSIONS):
             raise ValueError
         return [Embedded(one[0], one[1:]) for one in np.split(vectors, np.cumsum(counts)[:-1])]
-
-
-class Download:
-    """One download of a published model. `proxy` is the setting of that name."""
-
-    def __init__(self, proxy: str) -> None:
-        self.received = 0
-        # Xet is a second HTTP client, with its own rules for proxies and certificates.
-        added = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
-        if proxy == "off":
-            added["no_proxy"] = "*"
-        elif proxy != "system":
-            added |= dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), proxy)
-        inherited = {name: value for name, value in os.environ.items() if name.lower() not in added}
-        self.worker = Worker(
-            "pknd.formats.embedding.download", seconds=_DOWNLOAD_SECONDS, environment=inherited | added
-        )
-
-    def folder_of(self, name: str) -> Path:
-        """Return the folder with the checked model, or raise `ModelError`."""
-        try:
-            return Path(os.fsdecode(self.worker.ask(name.encode(), self._told)))
-        except WorkerFailed as error:
-            raise ModelError(f"the download of the model broke off ({error})") from error
-        finally:
-            self.worker.close()
-
-    def _told(self, pipes: Pipes, letter: bytes, data: bytes) -> None:
-        if letter != PROGRESS:
-            _fail(pipes, letter, data)
-        self.received += int(data)
-
-
-def _fail(_pipes: Pipes, _letter: bytes, data: bytes) -> None:
-    raise ModelError(data[:_MESSAGE_BYTES].decode(errors="replace"))

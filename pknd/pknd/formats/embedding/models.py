@@ -3,31 +3,12 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
 from pathlib import Path
 
-from pkn_protocol.values import value_class
+from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, digest_of
 
-CONFIG, TOKENIZER, WEIGHTS = "config.json", "tokenizer.json", "model.safetensors"
 LENGTH, POOLING = "sentence_bert_config.json", "1_Pooling/config.json"
 """These two may be missing."""
-FAILED, PROGRESS = b"F", b"P"
-"""Messages of the child processes: a sentence for the user, and the bytes that have arrived."""
-
-
-class ModelError(Exception):
-    """A model cannot be downloaded or used. The message says why."""
-
-
-@value_class
-class Published:
-    """A model on Hugging Face, with the SHA-256 of each file."""
-
-    repository: str
-    revision: str
-    digests: Mapping[str, str]
-
-
 _MEAN_POOLING = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
 PUBLISHED = {
     "english": Published(
@@ -53,11 +34,6 @@ PUBLISHED = {
         },
     ),
 }
-
-
-def digest_of(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def fingerprint(folder: Path) -> str:

@@ -19,16 +19,8 @@ import tokenizers
 from pkn_system import system
 from pknd.base.worker import Pipes
 from pknd.formats.embedding.bert import Bert
-from pknd.formats.embedding.models import (
-    CONFIG,
-    FAILED,
-    LENGTH,
-    POOLING,
-    TOKENIZER,
-    WEIGHTS,
-    ModelError,
-    fingerprint,
-)
+from pknd.formats.embedding.models import LENGTH, POOLING, fingerprint
+from pknd.formats.hub.download import CONFIG, FAILED, TOKENIZER, WEIGHTS, ModelError
 
 _MEMORY_BYTES = 4 * 1024**3
 """Address space, which also suffices for a large BERT."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import struct
 from dataclasses import asdict
 from enum import StrEnum
 
@@ -19,12 +20,15 @@ PICTURE_TYPES = {
     ".svg": "image/svg+xml",
 }
 """The pictures in documents that browsers show."""
+SIDES = struct.Struct(">II")
+"""The width and the height before a picture's pixels."""
 
 
 class Problem(StrEnum):
     """Reason why the text of a document is missing, wholly or in part."""
 
     SCAN = "it has only pictures, as a scan does"
+    SCANNED_PAGES = "some pages are only pictures, as in a scan"
     EMPTY = "it has no text"
     ENCRYPTED = "it is encrypted"
     DAMAGED = "it is damaged"
@@ -90,6 +94,11 @@ class Facts:
         """Tell the user what is missing, and why."""
         missing = PART_OF_TEXT if self.text else NO_TEXT
         return None if self.problem is None else f"{missing}: {self.problem}"
+
+
+def is_scan(missing_text: str | None) -> bool:
+    """Tell whether a document lacks only the words of its scanned pages."""
+    return (missing_text or "").endswith((Problem.SCAN, Problem.SCANNED_PAGES))
 
 
 def packed(facts: Facts) -> bytes:

@@ -59,15 +59,20 @@ def small_picture(file: BinaryIO, media_type: str, most: int) -> bytes:
     with Image.open(file) as picture:
         picture.draft("RGB", (most, most))
         picture.thumbnail((most, most))
-        upright = ImageOps.exif_transpose(picture)
-        if upright.mode not in ("RGB", "L"):
-            # What shows through is white, as on paper.
-            under = Image.new("RGBA", upright.size, "white")
-            under.alpha_composite(upright.convert("RGBA"))
-            upright = under.convert("RGB")
         written = io.BytesIO()
-        upright.save(written, "JPEG", quality=_QUALITY)
+        upright(picture).save(written, "JPEG", quality=_QUALITY)
         return written.getvalue()
+
+
+def upright(picture: Image.Image) -> Image.Image:
+    """Turn a picture as its camera says, in colour or grey without transparency."""
+    turned = ImageOps.exif_transpose(picture)
+    if turned.mode in ("RGB", "L"):
+        return turned
+    # What shows through is white, as on paper.
+    under = Image.new("RGBA", turned.size, "white")
+    under.alpha_composite(turned.convert("RGBA"))
+    return under.convert("RGB")
 
 
 def _picture(file: BinaryIO, size: int) -> Facts:

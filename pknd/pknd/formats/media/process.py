@@ -6,8 +6,9 @@ Such files come from others, and the libraries that read them have had faults th
 they run here, with no more than the bytes of one file. Once it has begun, the process gives up what rights
 its system lets it (SECURITY.md). It has at most 512 MiB and 20 seconds a file, and no environment.
 
-The daemon asks in JSON for `facts`, a `small` picture, or a document's `layout` or `picture`
-(`pknd.base.worker`). The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and gets
+The daemon asks in JSON for `facts`, a `small` picture, a document's `layout` or `picture`, or its `scanned`
+pages and their `pixels` (`pknd.base.worker`).
+The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and gets
 them (`B`). It reports failures for the log (`F`).
 """
 
@@ -93,12 +94,15 @@ _Answers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
 def _media_answers() -> _Answers:
     from pknd.formats.media.documents.layouts import picture_in
     from pknd.formats.media.parsers import facts_of, layout_of, small_picture
+    from pknd.formats.media.scans import pixels, scanned_pages
 
     return {
         "facts": lambda file, asked: facts_of(file, asked["type"], asked["size"], text=asked["text"]),
         "layout": lambda file, asked: layout_of(file, asked["type"]),
         "picture": lambda file, asked: picture_in(file, asked["name"]),
         "small": lambda file, asked: small_picture(file, asked["type"], asked["most"]),
+        "scanned": lambda file, asked: scanned_pages(file, asked["type"]),
+        "pixels": lambda file, asked: pixels(file, asked["type"], asked["page"]),
     }
 
 

@@ -10,7 +10,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
 from pknd.base.worker import Pipes, Worker, WorkerFailed
-from pknd.formats.media.facts import Facts, Problem, unpacked
+from pknd.formats.media.facts import SIDES, Facts, Problem, unpacked
 from pknd.formats.media.process import BYTES, FAILED, MOST_READ_BYTES, PART, READ, SECONDS
 
 Read = Callable[[int, int], bytes]
@@ -23,6 +23,7 @@ _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
 _MOST_FAILURES = 5
 """Lines in the log for one file."""
+_MOST_PAGES = 100_000
 _KINDS = ("image/", "audio/", "video/")
 _OTHERS = frozenset({PDF, "application/ogg"})
 
@@ -74,6 +75,19 @@ class MediaReader:
         """Make a small JPEG of a picture or a cover; None where there is none. Blocking, for a thread."""
         request = {"do": "small", "type": media_type, "size": size, "most": most}
         return self.ask(request, read, size) or None
+
+    def scanned_pages(self, media_type: str, read: Read, size: int) -> list[int] | None:
+        """List the numbers of the pages that are pictures; None if that fails. Blocking, for a thread."""
+        answer = self.ask({"do": "scanned", "type": media_type, "size": size}, read, size)
+        return [number for number, is_so in enumerate(answer[:_MOST_PAGES], 1) if is_so] if answer else None
+
+    def pixels(self, media_type: str, read: Read, size: int, page: int) -> tuple[int, int, bytes] | None:
+        """Read a page's width, height and grey pixels; None if that fails. Blocking, for a thread."""
+        answer = self.ask({"do": "pixels", "type": media_type, "size": size, "page": page}, read, size) or b""
+        width, height = SIDES.unpack_from(answer.ljust(SIDES.size, b"\0"))
+        return (
+            (width, height, answer[SIDES.size :]) if 0 < width * height == len(answer) - SIDES.size else None
+        )
 
     def close(self) -> None:
         """End the process; who waits for it gets nothing."""

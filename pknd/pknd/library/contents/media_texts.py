@@ -18,6 +18,7 @@ from pknd.formats.capture.traces.changes import Read, reader_of
 from pknd.formats.media.facts import Facts, Problem
 from pknd.formats.media.reader import MediaReader, is_medium
 from pknd.storage.store.index.document_texts import DocumentText, put_text, read_later
+from pknd.storage.store.records.recognised import recognised_in
 
 
 @contextmanager
@@ -63,6 +64,8 @@ def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Capt
     has_file = captured.data is not None or captured.path is not None
     if has_file and captured.media_type != "text/plain" and (captured.text or captured.missing_text):
         put_text(db, rowid, DocumentText(captured.text or "", captured.missing_text))
+        if recognised_in(db, record).parts:
+            read_later(db, rowid)
     else:
         read_later(db, rowid)
 

@@ -6,29 +6,33 @@ import asyncio
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import starmap
 from typing import TypeVar
 
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ItemDetail, TimedParagraph
 from pkn_protocol.control.status import Alert
 from pkn_protocol.file_formats import LAID_OUT, PAGE_BREAK, suffix_of
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.recognised import SPEECH, kind_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
-from pknd.formats.media.facts import PICTURE_TYPES, Facts, Problem
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, Problem, is_scan
 from pknd.formats.media.reader import MediaReader, Read, is_medium
 from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import Held, get, get_row
+from pknd.storage.store.records.recognised import recognised_in
 from pknd.storage.store.store import Store
 
 SMALL_PIXELS = 480
 SHOWN_CHARS = 1024 * 1024
 """Maximum length of the text shown for a document, about 400 printed pages."""
+_PARTLY_RECOGNISED = "only a part of its words has been recognised"
 _MOST_NAMED = 10
 _MOST_REMEMBERED = 256
 """Number of entries in each cache. A thumbnail takes some 20 KB."""
@@ -102,8 +106,12 @@ class Media:
         return await self._read_now(held, read)
 
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
-        """Add a document's extracted text to the details shown for an item."""
+        """Add a file's extracted text and recognised words to the details shown for an item."""
         found = await self.document(held)
+        # A transcript is better than recognised words. An episode's page shows those of its recording.
+        if not detail.spoken and (kind_of(held.record) or detail.recordings):
+            file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
+            detail, found = await self._store.read(lambda db: _with_words(db, detail, found, file))
         if found is None:
             return detail
         return replace(
@@ -119,7 +127,9 @@ class Media:
         def work(db: sqlite3.Connection) -> list[Alert]:
             rows: dict[str, list[int]] = {}
             for row, problem in problems_of(db, me):
-                rows.setdefault(problem, []).append(row)
+                held = get_row(db, row) if is_scan(problem) else None
+                if held is None or not recognised_in(db, held.record).is_complete:
+                    rows.setdefault(problem, []).append(row)
             return [Alert("missing-text", f"{_named(db, some)}: {problem}") for problem, some in rows.items()]
 
         return await self._store.read(work)
@@ -168,6 +178,20 @@ class Media:
         """End the worker thread and the child process that parses media."""
         self.reader.close()
         self._thread.shutdown(cancel_futures=True)
+
+
+def _with_words(
+    db: sqlite3.Connection, detail: ItemDetail, extracted: DocumentText | None, file: Cid
+) -> tuple[ItemDetail, DocumentText | None]:
+    """Add the recognised words of a file to the details and the text of an item that shows it."""
+    if (held := get(db, file)) is None or not (words := recognised_in(db, held.record)).parts:
+        return detail, extracted
+    kind, (text, problem) = kind_of(held.record), extracted or ("", None)
+    if problem is None or is_scan(problem):
+        problem = None if words.is_complete else _PARTLY_RECOGNISED
+    spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
+    joined = DocumentText(words.joined(kind, text), problem) if detail.kind == "file" else None
+    return replace(detail, recognised=bool(words.paragraphs), spoken=spoken), joined
 
 
 def _named(db: sqlite3.Connection, rows: list[int]) -> str:

@@ -95,7 +95,8 @@ def _drafts(
 ) -> list[UnsignedRecord]:
     state, about = plan.state, plan.about if new is None else new.id
     fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
-    drafts = [
+    # First, since a drop copies the words that count to the version that stays.
+    drafts = [*plan.cleaned_words] + [
         UnsignedRecord(DROP, state.audience, state.item, named, extra, older_keys=True, premises=())
         for named, extra in fields
     ]

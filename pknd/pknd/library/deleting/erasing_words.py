@@ -16,6 +16,7 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Payload, Record, Share, Tagging
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
+from pkn_protocol.records.recognised import is_part, read_part
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
@@ -34,6 +35,7 @@ from pknd.library.deleting.plans import (
 )
 from pknd.library.deleting.words import Words
 from pknd.library.links.tables import targets_in
+from pknd.library.publishing.gate import UnsignedRecord, word_drafts
 from pknd.library.publishing.premises import same_remarks
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.uploads import with_ids
@@ -45,13 +47,17 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text, read_whole
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
 _MOST_NAMED = 20
 _QUOTED_CHARS = 120
 _READ_BYTES = 64 * 1024 * 1024
+_FILE_HAS_THEM = (
+    f"its recognised words get {GAP}, but the file itself still has the words; erase it as a whole"
+)
 
 
 @value_class
@@ -66,6 +72,8 @@ class Finding:
     hits: tuple[WordHit, ...] = ()
     spared: tuple[WordHit, ...] = ()
     """The hits inside longer words, which stay."""
+    is_unread: bool = False
+    """It is a file that may have the words where pkn cannot see them."""
 
 
 def hits_in(words: Words, texts: Iterable[tuple[str, str | None]]) -> Finding:
@@ -130,9 +138,9 @@ def find_words(
         said.append(comment)
         hits.append(WordHit("comment on", " ".join(quote.exact.split())[:_QUOTED_CHARS], "", ""))
     spared = _distinct(hit for _, finding in found for hit in finding.spared)
-    return replace(
-        _planned(db, files, state, words, view, texts, versions, said), hits=_distinct(hits), spared=spared
-    )
+    planned = _planned(db, files, state, words, view, texts, versions, said)
+    is_unread = any(_is_unread(db, one) for one in held)
+    return replace(planned, hits=_distinct(hits), spared=spared, is_unread=is_unread)
 
 
 def _planned(
@@ -166,8 +174,17 @@ def _planned(
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
-    note = f"erases {described(db, dropped, view)}"
-    plan = Erasure(state, Act.CLEANED, dropped, notes=(note,), premises=(same_remarks(db, state.item),))
+    written = [one for one in dropped if not is_part(one)]
+    told = [f"erases {described(db, written, view)}"] if written else []
+    told += [_FILE_HAS_THEM] if len(written) < len(dropped) else []
+    plan = Erasure(
+        state,
+        Act.CLEANED,
+        dropped,
+        notes=tuple(told),
+        cleaned_words=_cleaned_words(db, state, words, remarks),
+        premises=(same_remarks(db, state.item),),
+    )
     # Its base is gone, and no record names the words that it missed. So no line of a late edit is safe.
     if late := [one for one in versions if one.id in state.late]:
         warning = (
@@ -186,6 +203,38 @@ def _planned(
     version = _clean_version(db, files, state, words, view, beside, [texts.get(one) or "" for one in past])
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
+
+
+def _cleaned_words(
+    db: sqlite3.Connection, state: ItemState, words: Words, dropped: Sequence[Record]
+) -> tuple[UnsignedRecord, ...]:
+    """Draft a file's recognised words again, so that only the erased ones are lost."""
+    ids = {one.id for one in dropped}
+    if not ids or (held := current_version(db, state.item)) is None:
+        return ()
+    parts = [
+        replace(
+            part,
+            paragraphs=tuple(one._replace(text=words.cleaned(one.text)) for one in part.paragraphs),
+            cleaned=part.cleaned + 1,
+        )
+        for part in recognised_in(db, held.record).parts
+        if part.id in ids
+    ]
+    return tuple(word_drafts(held.record, parts))
+
+
+def _is_unread(db: sqlite3.Connection, held: Held) -> bool:
+    """Tell whether a version's content was not searched whole. Recognition may miss words."""
+    payload = body_of(held.record).payload
+    if payload is None or is_text(payload) or payload.type == SIGNATURES_TYPE:
+        return False
+    extracted = document_text(db, held.rowid, most=1)
+    # Only the current version's text is kept. An earlier one with the same content needs no other.
+    if extracted is None and (head := current_version(db, held.record.item_id)):
+        is_same = body_of(head.record).payload == payload
+        extracted = document_text(db, head.rowid, most=1) if is_same else None
+    return extracted is None or extracted.problem is not None
 
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
@@ -295,6 +344,8 @@ def _fields(record: Record, text: str | None) -> Iterator[tuple[str, str | None]
                 ("address", item.url),
             )
             yield from (("tag", tag) for tag in item.tags)
+        case Comment() if part := read_part(record):
+            yield from (("recognised", paragraph.text) for paragraph in part.paragraphs)
         case Comment() as comment:
             yield "comment", comment.text
             if (patch := patch_of(record)) is not None:

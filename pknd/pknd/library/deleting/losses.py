@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable
+from itertools import filterfalse
 
 from pkn_protocol.amounts import count
 from pkn_protocol.control.losses import Losses
@@ -13,6 +14,7 @@ from pkn_protocol.pages.history import authors_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.recognised import is_part
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.library.versions.editors import is_admin
@@ -28,7 +30,7 @@ _MARKS = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
 def losses_of(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
     """Count what is lost with some versions and remarks."""
     things, ids = set[tuple[str, Cid]](), {record.id for record in records}
-    for record in records:
+    for record in filterfalse(is_part, records):
         if record.is_item:
             things.add(("versions", record.id))
         elif (said := sign_off_of(record)) is None:

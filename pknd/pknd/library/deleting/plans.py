@@ -32,6 +32,7 @@ from pknd.library.deleting.losses import (
 )
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.premises import Premise, same_remarks
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
@@ -102,6 +103,8 @@ class Erasure:
     ended: str | None = None
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    cleaned_words: tuple[UnsignedRecord, ...] = ()
+    """The recognised words that take the place of dropped ones."""
     premises: tuple[Premise, ...] = ()
     """What must not change until it is stored, beside the heads of `state`."""
 

@@ -29,6 +29,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.recognised import is_part
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
@@ -385,7 +386,7 @@ def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
             said += warn_of_undoing(db, view, circle)
         if not others:
             continue
-        if authors := {one.author for one in others} & view.members(circle):
+        if authors := {one.author for one in others if not is_part(one)} & view.members(circle):
             said.append(
                 f"a writer whose words go keeps them in a private note; that may be {view.listed(authors)}"
             )

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Sequence
 from functools import partial
 from hashlib import blake2b
 
-from pkn_protocol.amounts import short_list
+from pkn_protocol.amounts import count, short_list
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.losses import ELSEWHERE, INSIDE_WORDS, NOT_CLEANED, WordHit, WordsLeft
 from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest
@@ -65,7 +65,7 @@ class WordSearch:
         self._agreed = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
         """One for the hits of each page or draft that is to be cleaned."""
-        self._problems = list[str]()
+        self._problems, self._unread = list[str](), dict[Cid, str]()
         self._left = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
         """Each with its page's title and hits."""
@@ -111,7 +111,9 @@ class WordSearch:
             groups.setdefault((one.reason, place if one.reason == ELSEWHERE else ""), {})[repr(one.title)] = (
                 None
             )
-        return self._problems + [
+        titles, files = list(self._unread.values()), count(len(self._unread), "file")
+        unread = f"pkn cannot search {files} completely, so check for the words yourself: "
+        return [*self._problems, *[unread + short_list(titles, _MOST_NAMED)] * bool(titles)] + [
             _REASONS[reason].format(place=place, titles=short_list(list(titles), _MOST_NAMED))
             for (reason, place), titles in groups.items()
         ]
@@ -125,6 +127,8 @@ class WordSearch:
                 and found.plan
             ):
                 self.plans.append((title, found.plan, self._shown(found.hits)))
+            if found.is_unread and state.circle in self._covered:
+                self._unread[state.item] = repr(title)
             if found.problem is not None and state.circle in self._covered:
                 self._problems.append(f"{title!r} (pkn:{ref}): {found.problem}")
 

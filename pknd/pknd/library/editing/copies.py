@@ -93,6 +93,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
         lambda db: UnsignedVersion(
             captured,
             audience,
+            words_from=held.record,
             expires=held.record.expires,
             web_page=saved_page(db, held.record),
         ).stating(handle=handle_of(db, old), was=state_of(db, old).lineage)

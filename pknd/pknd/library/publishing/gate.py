@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import field, replace
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
@@ -20,6 +21,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.recognised import Part, fitting, kind_of, write_part
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, page_fields
 from pkn_protocol.values import value_class
@@ -31,15 +33,18 @@ from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.read_only import check_writer
 from pknd.social.circles.section_checks import check_not_waiting, waiting_words
 from pknd.social.circles.team_writer import TeamWriter
-from pknd.social.trust.former_readers import earlier_keys
+from pknd.social.trust.former_readers import earlier_keys, key_holders
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, current_epoch
 from pknd.social.trust.view import PeopleView, is_in
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import WRITING_KINDS, is_held_item
+from pknd.storage.store.records.former_members import is_held_item, takes_writer
 from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.recognised import recognised_in, subject_of
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import refresh_stale
+from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page
 
@@ -63,6 +68,8 @@ class UnsignedRecord:
     """The private passages that were cut from its text."""
     older_keys: bool = False
     """Whether former readers get it too, under the item's older keys. Such a record must hold no text."""
+    readers_of: Cid | None = None
+    """A version whose readers alone may get it. In a team with a newcomer, that takes the version's key."""
     needs_admin: bool = False
     along: Along | None = None
     premises: Sequence[Premise] = field(kw_only=True)
@@ -94,6 +101,13 @@ def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
         UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, premises=())
         for fields in page_fields(version.id, page)
     ]
+
+
+def word_drafts(version: Record, parts: Iterable[Part], *premises: Premise) -> list[UnsignedRecord]:
+    """Draft the comments that carry a file's recognised words to exactly its readers."""
+    written = (write_part(version, one) for part in parts for one in fitting(part, kind_of(version)))
+    draft = partial(UnsignedRecord, "comment", version.audience, version.item_id, (), premises=premises)
+    return [draft(extra, version.expires, body=body, readers_of=version.id) for body, extra in written]
 
 
 def sign_draft(
@@ -143,7 +157,7 @@ class Gate:
         # A reader may still retract a remark, and a former member all that they wrote.
         if audience not in view.circles and not is_retraction:
             raise _not_a_member(audience)
-        if record.kind in WRITING_KINDS and (not is_retraction or is_held_item(db, record.item)):
+        if is_held_item(db, record.item) if is_retraction else takes_writer(db, record):
             check_writer(view, audience)
         if needs_admin and view.me not in view.circles[audience].admins:
             raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
@@ -151,17 +165,20 @@ class Gate:
             check_may_edit(state_of(db, record.item), view)
         self._key(audience)
 
-    def seal(self, record: Record) -> Record:
+    def seal(self, record: Record, readers_of: Cid | None = None) -> Record:
         """Return a record as peers get it. Unless it is public, it is sealed with its audience's key."""
-        wire = record if record.audience is None else self._sealed(record, self._key(record.audience))
+        wire = record
+        if record.audience is not None:
+            key = self._key_of_past(record.audience, readers_of) or self._key(record.audience)
+            wire = self._sealed(record, key)
         self.travelling.append(wire)
         return wire
 
-    def store(self, record: Record, *, older_keys: bool = False) -> Outcome:
+    def store(self, record: Record, *, older_keys: bool = False, readers_of: Cid | None = None) -> Outcome:
         """Seal and store a record that has no payload."""
         if record.kind == DROP:
-            self._keep_shown_page(record)
-        db, now, wire = self._db, self._env.now(), self.seal(record)
+            self._keep_borrowed(record)
+        db, now, wire = self._db, self._env.now(), self.seal(record, readers_of)
         keys = earlier_keys(db, record, but=scope_of(wire)) if older_keys else []
         outcome = ingest(db, wire, now=now, inner=None if wire is record else record, near=self._view.near)
         for copy in (self._sealed(record, key) for key in keys):
@@ -180,13 +197,43 @@ class Gate:
         for part in page_drafts(version, page):
             expect_added(self.store(sign_draft(self._env, part)), version)
 
-    def _keep_shown_page(self, drop: Record) -> None:
-        """Copy a web page to the current version if that only borrows it from one that may be erased."""
+    def store_words(self, version: Record, parts: Iterable[Part]) -> None:
+        for draft in word_drafts(version, parts):
+            expect_added(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
+
+    def renew_words(self, version: Record) -> None:
+        """Repeat a file's recognised words for the newcomers who can read only this version of it."""
+        self._copy_words(version, lambda about: bool(self._key_of_past(version.audience or PUBLIC, about)))
+
+    def _copy_words(self, version: Record, is_due: Callable[[Cid | None], bool]) -> None:
+        parts = recognised_in(self._db, version).parts
+        self.store_words(version, [part for part in parts if is_due(subject_of(self._db, part))])
+
+    def _keep_borrowed(self, drop: Record) -> None:
+        """Copy to the current version the web page or words that it borrows from one that may be erased."""
         held = current_version(self._db, drop.item_id)
-        if held is None or held.record.id in drop.replaces or page_of_version(self._db, held.record):
+        if held is None or held.record.id in drop.replaces:
             return
-        if page := saved_page(self._db, held.record):
+        self._copy_words(held.record, drop.replaces.__contains__)
+        if not page_of_version(self._db, held.record) and (page := saved_page(self._db, held.record)):
             self.store_page(held.record, page)
+
+    def _key_of_past(self, audience: str, version: Cid | None) -> EpochKey | None:
+        """Find the key of a team's version, unless all who have the current key may have that one too.
+
+        Removed members have it as well. They get nothing under it, since only members may prove an epoch.
+        """
+        held = get(self._db, version) if version and name_in(audience) else None
+        if held is None or held.scope == (current := self._key(audience).tag):
+            return None
+        holders = key_holders(self._db)
+        if holders[current] and holders[current] <= holders[held.scope]:
+            return None
+        if (epoch := epoch_of(self._db, held.scope)) is None:
+            raise DomainError(ErrorCode.CONFLICT, "this computer lacks the key of the file's readers")
+        # The connections must know of each stored removal before this record is announced.
+        self.has_changed_team = True
+        return epoch.key
 
     def _sealed(self, record: Record, key: EpochKey) -> Record:
         nonce = self._env.random_bytes(NONCE_BYTES)

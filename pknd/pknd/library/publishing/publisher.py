@@ -69,6 +69,7 @@ from pknd.storage.store.contents.blocks import (
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome
+from pknd.storage.store.records.recognised import recognised_in
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
@@ -103,6 +104,8 @@ class UnsignedVersion:
     traces: bool = False  # keep the camera metadata of a picture or video
     same_as: Record | None = None
     """An existing version whose binary content the draft reuses."""
+    words_from: Record | None = None
+    """The version of another item with this content, whose recognised words come along."""
     expires: int | None = None
     """When the item expires and is deleted on all machines, in ms since 1970."""
     base: Record | None = None
@@ -332,9 +335,13 @@ class Publisher:
             if admitted:
                 self._store_versions(db, gate, admitted)
             for draft, record in others:
-                expect_added(outcome := gate.store(record, older_keys=draft.older_keys), record)
+                outcome = gate.store(record, older_keys=draft.older_keys, readers_of=draft.readers_of)
+                expect_added(outcome, record)
                 gate.store_hidden(record, draft.hidden)
                 stored.append((record, outcome))
+            # Only now, since an erasure may just have cleaned them.
+            for one in (one for one in admitted if one.draft.same_as is not None):
+                gate.renew_words(one.record)
             for finish in filter(None, (*(draft.along for draft, _ in others), along)):
                 finish(db)
             return gate, stored
@@ -406,6 +413,8 @@ class Publisher:
         for one, outcome in zip(made, outcomes, strict=True):
             gate.store_hidden(one.record, one.hidden)
             keep_text(db, outcome.rowid, one.record, one.draft.captured)
+            if (original := one.draft.words_from) is not None:
+                gate.store_words(one.record, recognised_in(db, original).parts)
             if one.draft.source is not None and one.draft.moved_from is not None:
                 move_source(db, one.draft.moved_from, one.draft.source.path)
         put_sources(db, [source for one in made if (source := _source(one)) is not None])

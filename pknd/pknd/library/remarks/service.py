@@ -24,6 +24,7 @@ from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
+from pkn_protocol.records.recognised import is_part
 from pkn_protocol.records.referrals import ANSWER_BYTES, referral_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
@@ -191,6 +192,8 @@ class Remarks:
             raise DomainError(
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
             )
+        if is_part(record):
+            raise DomainError(ErrorCode.CONFLICT, "these are recognised words", "correct them on their file")
         if body.mark in THREAD_MARKS:
             raise DomainError(
                 ErrorCode.CONFLICT, "this reply is a mark, and cannot be edited", "write another"

@@ -13,7 +13,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.file_formats import PAGE_BREAK
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
@@ -33,7 +32,7 @@ from pknd.library.search.exact_places import (
 )
 from pknd.library.search.plain_passages import Part, plain_passages
 from pknd.library.search.sections import with_section
-from pknd.library.search.texts import TextOf, whole_text
+from pknd.library.search.texts import TextOf, indexed_item, whole_text
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import Held
 
@@ -110,7 +109,7 @@ def _indexed(db: sqlite3.Connection, held: Held, text: str) -> _Indexed | None:
     stored = vector_and_passages(db, held)
     if stored is None or not is_indexed_as(text, starts := stored[1].unpack()):
         return None
-    return _Indexed(body_of(held.record), text, *stored, starts)
+    return _Indexed(indexed_item(db, held), text, *stored, starts)
 
 
 def _window(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sqlite3
 from functools import cached_property, partial
 
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.query import Query
@@ -15,7 +14,7 @@ from pkn_protocol.text.inflection import spelt_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
 from pknd.library.search.exact_places import Sought, is_in_passages, is_indexed_as, paragraphs_of
-from pknd.library.search.texts import PartialText, TextOf, whole_text
+from pknd.library.search.texts import PartialText, ScannedPages, TextOf, indexed_item, whole_text
 from pknd.storage.store.index.term_vectors import vector_and_passages
 from pknd.storage.store.index.vocabulary import has_letters
 from pknd.storage.store.records.lookup import Held
@@ -45,7 +44,7 @@ class Reasons:
         # Related items are found by stems alone.
         if "" in self._words:
             return True
-        item = body_of(held.record)
+        item = indexed_item(db, held)
         roots = self._roots_in(analysed_as(item))
         title = item.title.lower()
         if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
@@ -57,14 +56,14 @@ class Reasons:
             has_page(held.record) or (item.payload and item.payload.size and counted_sketch(item))
         ):
             return True
-        if text and any(root in text for root in roots):
+        if isinstance(text, ScannedPages) or (text and any(root in text for root in roots)):
             return True
         is_found = self._is_in_item(db, held, whole_text(db, text or ""))
         self._refuted += not is_found
         return is_found
 
     def _is_in_item(self, db: sqlite3.Connection, held: Held, text: str) -> bool:
-        item = body_of(held.record)
+        item = indexed_item(db, held)
         lang, passages = analysed_as(item), None
         if stored := vector_and_passages(db, held):
             vector, index = stored

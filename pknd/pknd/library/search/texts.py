@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import document_of
+from pkn_protocol.records.recognised import SPEECH, Recognised, kind_of
+from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.passage_index import without_heading
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
-from pknd.formats.capture.syntax.transcripts import Transcript
+from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.recognised import recognised_in
 from pknd.storage.store.sources.web_pages import web_page_text
 
 TEXT_BYTES = 512 * 1024
@@ -43,6 +47,12 @@ class Beginning(PartialText):
     read_all: Callable[[sqlite3.Connection], str | None]
 
 
+class ScannedPages(PartialText):
+    """The recognised words of a document that is not here. Its sketch has those of its typed pages."""
+
+    __slots__ = ()
+
+
 def whole_text(db: sqlite3.Connection, text: str) -> str:
     return (text.read_all(db) or text) if isinstance(text, Beginning) else text
 
@@ -60,6 +70,8 @@ class Texts:
 
     def _read(self, db: sqlite3.Connection, held: Held, *, is_whole: bool) -> str | None:
         item, most = held.record.body, ANALYSED_TEXT_BYTES if is_whole else TEXT_BYTES
+        if (words := recognised_in(db, held.record)).paragraphs:
+            return _with_recognised(db, held, words)
         found = document_of(held.record) and document_text(db, held.rowid, most=0 if is_whole else most)
         if found and found.text:
             # The cut may have taken a part of a character.
@@ -84,6 +96,22 @@ class Texts:
         beginning = Beginning(text)
         beginning.read_all = partial(self._read, held=held, is_whole=True)
         return beginning
+
+
+def _with_recognised(db: sqlite3.Connection, held: Held, words: Recognised) -> str:
+    if (kind := kind_of(held.record)) == SPEECH:
+        return transcript_of([Paragraph(*one) for one in words.paragraphs])
+    if extracted := document_text(db, held.rowid):
+        return words.joined(kind, extracted.text)
+    return (ScannedPages if counted_sketch(body_of(held.record)) else str)(words.joined(kind))
+
+
+def indexed_item(db: sqlite3.Connection, held: Held) -> Item:
+    """Return an item in the language of its index entries. A recording has that of its recognised words."""
+    if (item := body_of(held.record)).lang is not None or kind_of(held.record) is None:
+        return item
+    row = db.execute("SELECT lang FROM document WHERE doc = ?", (held.rowid,)).fetchone()
+    return replace(item, lang=row[0]) if row and row[0] else item
 
 
 def no_text(_db: sqlite3.Connection, _held: Held) -> None:

@@ -11,11 +11,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.file_formats import PAGE_NAMES
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.limits import TEXT_BYTES
 from pkn_protocol.records.model import Item, Payload, Record
-from pkn_protocol.search.believed import counted_sketch, document_of
+from pkn_protocol.records.recognised import NO_WORDS, Recognised, kind_of
+from pkn_protocol.search.believed import analysed_as, counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import indexed_text, item_stems, terms_of, without_sketch
 from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.sketches import decode_sketches
@@ -23,6 +27,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.formats.media.facts import is_scan
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
@@ -31,11 +36,13 @@ from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.recognised import recognised_in
 
 AT_ONCE = 500
 """Maximum number of documents in one batch."""
 AT_ONCE_BYTES = 1024 * 1024
 """Rough limit on the text in one batch. A batch that drops postings rewrites many chunks of the index."""
+_SAMPLE_PARAGRAPHS = 50
 
 
 @value_class
@@ -44,7 +51,7 @@ class Unread:
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
     `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
-    such as a PDF. `kept`: the text of an earlier extraction.
+    such as a PDF. `kept`: the text of an earlier extraction. `words`: those recognised in its file.
     """
 
     doc: int
@@ -57,6 +64,7 @@ class Unread:
     extracted: DocumentText | None = None
     outdated: bool = False
     kept: DocumentText | None = None
+    words: Recognised = NO_WORDS
 
     @property
     def file(self) -> Payload | None:
@@ -116,11 +124,14 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         kept = document_text(db, doc) if kind and not term_vectors.passages_of(db, held) else None
         # Earlier releases kept no page breaks.
         is_final = kind and kept and kept.problem is None and kind.suffixes[0] not in PAGE_NAMES
+        # Each further part of a long scan must not extract the file again.
+        if (words := recognised_in(db, held.record)).parts and (scan := document_text(db, doc)):
+            kept, is_final = scan, is_scan(scan.problem)
         doubted = held.record.author in all_in_doubt
         found.append(
             Unread(
                 doc,
-                held.record,
+                _with_language(held.record, words),
                 bool(public),
                 bool(is_whole),
                 bool(is_here),
@@ -129,12 +140,21 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
                 kept if is_final else None,
                 outdated=bool(outdated),
                 kept=kept,
+                words=words,
             )
         )
-        size += len(kept.text if kept else text or "")
+        size += len(kept.text if kept else text or "") + TEXT_BYTES * len(words.parts)
         if size >= AT_ONCE_BYTES:
             break
     return found
+
+
+def _with_language(record: Record, words: Recognised) -> Record:
+    """Give a file that states no language that of its recognised words."""
+    if not words.parts or (item := body_of(record)).lang is not None:
+        return record
+    sample = " ".join(one.text for one in words.paragraphs[:_SAMPLE_PARAGRAPHS])
+    return replace(record, body=replace(item, lang=guess_language(sample, analysed_as(item))))
 
 
 def changes_of(documents: Sequence[Unread]) -> list[Change]:
@@ -167,6 +187,8 @@ def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
     """
     item = one.record.body
     source = (one.extracted.text if one.extracted else None) or one.text
+    if one.words.parts:
+        source = one.words.joined(kind_of(one.record), source or "")
     if source is None or not isinstance(item, Item) or item.payload is None:
         return None, None
     seen = seen_text(source, item.payload.type)
@@ -179,6 +201,10 @@ def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
 
 def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> Change:
     item = one.record.body
+    if text is not None and one.words.parts:
+        # The typed pages of a file that is not here are known by its sketch.
+        typed = sketch.classes if sketch is not None and one.extracted is None else {}
+        return Change(one, replace(text, classes={**typed, **text.classes}), anew=True)
     if document_of(one.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
         return Change(one, text, anew=not (one.is_here and one.is_whole and one.extracted is None))
@@ -249,7 +275,8 @@ def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change
             (_docs(changes),),
         )
     )
-    return [one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now]
+    same = (one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now)
+    return [one for one in same if recognised_in(db, one.document.record) == one.document.words]
 
 
 def _docs(changes: Sequence[Change]) -> str:

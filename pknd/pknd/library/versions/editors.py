@@ -91,3 +91,10 @@ def check_not_late(state: ItemState, version: Record) -> None:
             "this version missed an erasure, and may have the erased words",
             "publish its draft, or copy its changes into the current text",
         )
+
+
+def may_correct(state: ItemState, view: PeopleView) -> bool:
+    """Tell whether the user's corrections of a file's recognised words count."""
+    if state.circle is None:
+        return state.owner == view.me
+    return state.circle in view.circles and not only_reads(view, state.circle)

@@ -95,7 +95,8 @@ def _scopes(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[byt
         db.execute(
             "SELECT scope, min(time) FROM record WHERE inner IN"
             " (SELECT rowid FROM record WHERE audience = ?2 AND (item = ?1 OR id = ?1"
-            " OR rowid IN (SELECT record FROM replaced WHERE old = ?1))) GROUP BY scope",
+            " OR rowid IN (SELECT record FROM replaced WHERE old = ?1))) GROUP BY scope"
+            " UNION ALL SELECT scope, 0 FROM dropped_part WHERE id = ?1",
             (item, audience),
         )
     )

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from pkn_protocol.control import recognition
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.status import LogLevel
@@ -108,6 +109,9 @@ class Config:
     feed_hours: float
     feed_days: float
     meaning: str
+    recognise: str
+    scan_languages: tuple[str, ...] | None
+    speech_model: str
     proxy: str
     intranet: tuple[str, ...] | None
     skip_releases: tuple[str, ...] | None
@@ -183,8 +187,14 @@ def _folder(text: str) -> str:
     return str(path)
 
 
-def _model(text: str) -> str:
-    return text.lower() if text.lower() in (OFF, *MODEL_BYTES) else _folder(text)
+def _model(*named: str) -> Callable[[str], str]:
+    return lambda text: text.lower() if text.lower() in named else _folder(text)
+
+
+def _languages(text: str) -> tuple[str, ...]:
+    if not (tags := text.replace(",", " ").split()):
+        raise ValueError
+    return tuple(map(language_tag, tags))
 
 
 def _proxy(text: str) -> str:
@@ -390,12 +400,36 @@ SETTINGS: dict[str, SettingRule] = {
         "rated, edited or commented on it.",
     ),
     "meaning": SettingRule(
-        _model,
+        _model(OFF, *MODEL_BYTES),
         OFF,
         "off, english, multilingual, or the full path of a folder with a model",
         'meaning = "english"',
         "Model for search by meaning, which runs on this machine. The daemon downloads english (91 MB) or "
         "multilingual (480 MB) from Hugging Face.",
+    ),
+    "recognise": SettingRule(
+        _one_of(recognition.OFF, recognition.MINE, recognition.TEAM),
+        recognition.OFF,
+        "one of off, mine, team",
+        'recognise = "mine"',
+        "Recognise the words in recordings, scans and screenshots: those that you add on this machine, or "
+        f"also all those of your teams. Then {recognition.READERS}.",
+    ),
+    "scan_languages": SettingRule(
+        _languages,
+        "lang, and the languages of many of your texts",
+        "languages with commas between them, such as en, de",
+        'scan_languages = "en, de"',
+        "Languages in which scans and screenshots are recognised. Each needs its pack for tesseract.",
+        open_ended=True,
+    ),
+    "speech_model": SettingRule(
+        _model(*recognition.MODEL_BYTES),
+        "base",
+        "tiny, base, small, or the full path of a folder with a Whisper model",
+        'speech_model = "small"',
+        "Model that recognises speech on this machine. For the first recording, the daemon downloads "
+        "tiny (154 MB), base (293 MB) or small (969 MB) from Hugging Face.",
     ),
     "proxy": SettingRule(
         _proxy,

@@ -6,7 +6,8 @@ from contextlib import closing
 import pytest
 
 from pknd.formats.embedding.embedder import Embedder
-from pknd.formats.embedding.models import CONFIG, POOLING, TOKENIZER, WEIGHTS, ModelError, fingerprint
+from pknd.formats.embedding.models import POOLING, fingerprint
+from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError
 from tests.support.models import english_model
 
 

@@ -10,6 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.recognition import CorrectRequest
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.summaries import ListFilter
@@ -28,6 +29,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/comments", _comment),
         web.post("/items/{item}/rating", _about(_rate)),
         web.post("/items/{item}/tags", _about(_tag)),
+        web.post("/items/{item}/correct", _about(_correct)),
         web.post("/items/{item}/share", _share),
         web.post("/items/{item}/verdict", _verdict),
         web.get("/unconfirmed", _unconfirmed),
@@ -47,6 +49,13 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
         return go_to(f"/items/{ref}{part}")
 
     return handle
+
+
+async def _correct(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    await face.library.corrections.correct(
+        ref, CorrectRequest(field(fields, "wrong"), field(fields, "right"))
+    )
+    return ""
 
 
 async def _comment(sent: web.Request) -> web.StreamResponse:

@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
@@ -40,6 +41,8 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine/skip-release", _skip_release),
         web.get("/meaning", _meaning),
         web.post("/meaning", _change_meaning),
+        web.get("/recognition", _recognition),
+        web.post("/recognition", _change_recognition),
     ]
 
 
@@ -162,3 +165,16 @@ async def _change_meaning(request: web.Request) -> web.StreamResponse:
     await face.social.settings.set("meaning", field(fields, "model"))
     search = field(fields, "search")
     return go_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")
+
+
+async def _recognition(request: web.Request) -> web.StreamResponse:
+    """Show the switch of the recognition of recordings and scans, and its progress."""
+    face = request.app[FACE]
+    state = await face.library.recognition.state()
+    return face.render(request, "recognition.html", state=state, readers=recognition.READERS)
+
+
+async def _change_recognition(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.social.settings.set("recognise", field(await face.form(request), "files"))
+    return go_to("/recognition")

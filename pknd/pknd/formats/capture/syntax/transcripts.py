@@ -83,8 +83,10 @@ def _is_transcript(source: str, media_type: str) -> bool:
 @word_cache(maxsize=_REMEMBERED)
 def _read(source: str) -> Transcript | None:
     paragraphs = list(_paragraphs(_with_names(list(_spoken_lines(source)))))
-    if not paragraphs:
-        return None
+    return transcript_of(paragraphs) if paragraphs else None
+
+
+def transcript_of(paragraphs: list[Paragraph]) -> Transcript:
     parts, last = [], None
     for _, text, speaker in paragraphs:
         # A repeated name would break a phrase that goes on in the next paragraph.

@@ -6,39 +6,61 @@ import re
 from contextlib import closing
 from typing import BinaryIO
 
-from pypdfium2 import PdfDocument, PdfiumError, raw  # type: ignore[import-untyped]
+from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type: ignore[import-untyped]
 
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.facts import Problem
 
 _DAY = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
+_STAMP_CHARS = 80
 
 
 def read_pdf(file: BinaryIO, found: Extraction) -> None:
-    with closing(_opened(file)) as document:
+    with closing(opened(file)) as document:
         found.pages = len(document)
         found.offer_title(_stated(document, "Title"))
         if day := _DAY.match(_stated(document, "CreationDate")):
             found.offer_date(moment_of("-".join(day.groups())))
+        has_scans = False
         for number in range(len(document)):
             found.begin_page()
             try:
                 with closing(document[number]) as page, closing(page.get_textpage()) as text:
                     # PDFium joins a word that a line break divides, and `add` removes its mark.
-                    found.add(text.get_text_range())
+                    found.add(words := text.get_text_range())
+                    is_cover = number == 0 and len(document) > 1 and words.strip()
+                    has_scans = has_scans or (not is_cover and is_scanned(page, words))
             except PdfiumError:
                 found.problem = Problem.DAMAGED
-    if not found.lines and found.problem is None:
-        found.problem = Problem.SCAN
+    if found.problem is None and (has_scans or not found.lines):
+        found.problem = Problem.SCANNED_PAGES if found.lines else Problem.SCAN
+
+
+def is_scanned(page: PdfPage, text: str) -> bool:
+    """Tell whether pictures cover most of a page that has no text but a scanner's stamp.
+
+    A slide with a background has as little text, but is wider than high.
+    """
+    chars, (width, height) = len("".join(text[: 10 * _STAMP_CHARS].split())), page.get_size()
+    if chars > _STAMP_CHARS or (chars and width > height):
+        return False
+    return bool(sum(map(_area, page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))) >= width * height / 2)
+
+
+def _area(picture: PdfObject) -> float:
+    """Measure a picture on its page. Each form around it may scale it."""
+    matrix, form = picture.get_matrix(), picture.container
+    scale = abs(float(matrix.a * matrix.d - matrix.b * matrix.c))
+    return scale if form is None else scale * _area(form)
 
 
 def page_count(file: BinaryIO) -> int:
-    with closing(_opened(file)) as document:
+    with closing(opened(file)) as document:
         return len(document)
 
 
-def _opened(file: BinaryIO) -> PdfDocument:
+def opened(file: BinaryIO) -> PdfDocument:
     try:
         return PdfDocument(file)
     except PdfiumError as error:

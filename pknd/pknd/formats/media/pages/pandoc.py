@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import re
-import shutil
 from functools import cached_property
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, TimeoutExpired
 
 from pkn_system import system
+from pknd.base.programs import find_program
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.reading import shown
 
@@ -18,14 +17,6 @@ _MEMORY = "-M512m"
 _LEAST = {"asciidoc": (3, 8, 3)}
 _SANDBOXED = (2, 15)
 """The first version with `--sandbox`, in which a text can include no file and fetch no address."""
-_USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
-"""A daemon that starts at login may lack them in its PATH."""
-_WINDOWS_FOLDERS = (
-    ("LOCALAPPDATA", "Pandoc"),
-    ("PROGRAMFILES", "Pandoc"),
-    ("LOCALAPPDATA", "Microsoft/WinGet/Links"),
-)
-"""An installer adds its folder to PATH, but a running daemon keeps its old PATH."""
 _RENAMED = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
 """Deprecated options and their successors."""
 
@@ -47,9 +38,7 @@ class Pandoc:
 
     @cached_property
     def _program(self) -> str | None:
-        installed = [Path(top, name) for key, name in _WINDOWS_FOLDERS if (top := os.environ.get(key))]
-        places = (shutil.which("pandoc", path=folder) for folder in (None, *_USUAL_FOLDERS, *installed))
-        return next(filter(None, places), None)
+        return find_program("pandoc", "Pandoc")
 
     @cached_property
     def _version(self) -> tuple[int, ...]:

@@ -10,8 +10,8 @@ from pathlib import Path
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
-from pknd.formats.embedding.embedder import Download
-from pknd.formats.embedding.models import PUBLISHED, ModelError, fingerprint
+from pknd.formats.embedding.models import PUBLISHED, fingerprint
+from pknd.formats.hub.download import Download, ModelError
 from pknd.library.search.meaning.indexer import embed_some
 from pknd.library.search.meaning.model import LOAD_SECONDS, Model
 from pknd.library.search.meaning.ranking import Question
@@ -90,7 +90,7 @@ class Session:
             return Path(self.setting)
         self.download = download = Download(self._proxy())
         try:
-            return await asyncio.to_thread(download.folder_of, self.setting)
+            return await asyncio.to_thread(download.folder_of, PUBLISHED[self.setting])
         finally:
             self.download = None
             await asyncio.to_thread(download.worker.close)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Collection
+from typing import cast
 
 from pkn_protocol.pages.erasures import is_deleted_by_end
 from pkn_protocol.pages.state import ItemState
@@ -11,13 +13,16 @@ from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
+from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import save_before_drop, save_signatures
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, Held, decoded, get, held_of_row
 from pknd.storage.store.records.owners import DROPS
+from pknd.storage.store.records.recognised import parts_about
 from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import note_erased
@@ -67,6 +72,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
             " FROM json_each(names) WHERE value IS NOT ?) WHERE item = ? AND record = ?",
             [(said.about, getattr(one.record.body, "title", None), item, cid) for cid, one in gone.items()],
         )
+    rows += _orphaned_parts(db, drop, gone)
     removal = remove_records(db, rows)
     if rows:
         erasure_needed(db)
@@ -89,6 +95,9 @@ def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
     if not drops and record.audience is not None and is_deleted_by_end(record):
         endings = (drop.record for drop in drops_of(db, record.item_id) if drop.ended)
         drops = [drop for drop in endings if drop.audience == record.audience and has_admin_right(db, drop)]
+    if not drops and is_part(record) and get(db, about := cast(Comment, record.body).about) is None:
+        rows = db.execute(f"SELECT block FROM {DROPS} AND old = ? AND +item = ?", (about, record.item))  # noqa: S608
+        drops = [one for (block,) in rows.fetchall() if _ends_part(one := decoded(block), record)]
     for drop in drops:
         if record.item is None and read_drop(drop).claimed_owner == record.author:
             db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
@@ -103,6 +112,26 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
         return True
     is_work = record.is_item or record.kind in ABOUT_KINDS
     return is_work and record.audience == drop.audience and has_admin_right(db, drop)
+
+
+def _ends_part(drop: Record, part: Record) -> bool:
+    """Tell whether a drop of a version takes its recognised words along. A circle's are any writer's."""
+    return drop.audience == part.audience and (
+        drop.author == part.author or bool(name_in(part.audience or ""))
+    )
+
+
+def _orphaned_parts(db: sqlite3.Connection, drop: Record, gone: Collection[Cid]) -> list[int]:
+    """Find the rows of the recognised words whose version goes with a drop, or has gone."""
+    absent = tuple(cid for cid in drop.replaces if cid in gone or get(db, cid) is None)
+    parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _ends_part(drop, part)}
+    # Nothing is left of an ended item in any release that knows of its end.
+    own = [] if read_drop(drop).ended else [one for one in parts.values() if one.author == OWNER.get(db)]
+    db.executemany(
+        "INSERT OR IGNORE INTO dropped_part SELECT id, audience, scope FROM record WHERE id = ?",
+        [(one.id,) for one in own],
+    )
+    return list(parts)
 
 
 def _ended_records(db: sqlite3.Connection, drop: Record) -> list[Held]:

@@ -25,6 +25,7 @@ from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
+from pknd.storage.store.records.recognised import NO_PART
 from pknd.storage.store.records.removal import drop_unused_blocks
 from pknd.storage.store.records.seen import unseen_versions
 from pknd.storage.store.records.sign_offs import sign_offs_on
@@ -159,7 +160,7 @@ def _save(db: sqlite3.Connection, cause: Record, lost: Sequence[Held], *, with_v
 def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = None) -> list[Held]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND +kind IN ({kinds}) AND coalesce(author = ?, 1)"  # noqa: S608
-        f" AND (understood OR kind <> '{DROP}')",
+        f" AND (understood OR kind <> '{DROP}') AND {NO_PART}",
         (item, author),
     )
     return [held_of_row(row) for row in rows]

@@ -18,15 +18,15 @@ from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ABOUT_KINDS, Item
+from pkn_protocol.records.recognised import MARK
 from pkn_protocol.search.believed import document_of
-from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
 from pkn_protocol.text.languages import primary
 from pknd.base import log
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.drops import apply_drop, drop_against
 from pknd.storage.store.records.fields import (
     FIELD_COLUMNS,
     FIELD_MARKS,
@@ -34,12 +34,14 @@ from pknd.storage.store.records.fields import (
     index_named_ids,
 )
 from pknd.storage.store.records.folder_settings import add_folder_setting
+from pknd.storage.store.records.former_members import is_withheld
 from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row
 from pknd.storage.store.records.places import put_new_items
-from pknd.storage.store.records.remarks import REMARKS, add_remark
+from pknd.storage.store.records.recognised import reindex_words
+from pknd.storage.store.records.remarks import REMARKS, add_remark, is_never_shown
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
@@ -166,10 +168,21 @@ def _index_remark(db: sqlite3.Connection, held: Held) -> None:
         add_remark(db, held.rowid, held.record)
 
 
-def _hide_sign_off(db: sqlite3.Connection, held: Held) -> None:
-    if sign_off_of(held.record) is not None:
+def _hide_marked(db: sqlite3.Connection, held: Held) -> None:
+    if is_never_shown(held.record):
         db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (held.rowid,))
         db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
+
+
+def _take_part(db: sqlite3.Connection, held: Held) -> None:
+    """Treat recognised words as such that an earlier program took for a comment."""
+    _hide_marked(db, held)
+    reindex_words(db, held.record)
+    if drop_against(db, held.record) is not None:
+        remove_records(db, [held.rowid])
+        erasure_needed(db)
+    elif is_withheld(db, held.record):
+        db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
 
 
 def _convert_read_marks(db: sqlite3.Connection, _: Sequence[Held]) -> None:
@@ -221,7 +234,8 @@ RECOMPUTATIONS = {
     "remarks": Recomputation(
         f"{_RECORDS} {REMARKS} AND understood OR kind = 'relayed'", _each(_index_remark)
     ),
-    "sign_offs": Recomputation(f"{_RECORDS} mark NOT NULL AND shown", _each(_hide_sign_off)),
+    "sign_offs": Recomputation(f"{_RECORDS} mark NOT NULL AND shown", _each(_hide_marked)),
+    "recognised_words": Recomputation(f"{_RECORDS} mark = '{MARK}'", _each(_take_part)),
     "drops": Recomputation(
         f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
     ),

@@ -4,7 +4,7 @@ A remark's `shown` depends only on the held records, not on their order of arriv
 
 - A remark does not count once one of the same kind and author `replaces` it.
 - Of an author's other ratings, taggings and shares of an item, the newest by (time, id) counts.
-- A sign-off is never shown, so lists, counts, search and news pass it over.
+- Sign-offs and recognised words are never shown, so lists, counts, search and news pass them over.
 
 Only the modules `ingest` and `removal` change it.
 """
@@ -18,6 +18,7 @@ from pkn_protocol.control.items import MOST_RATINGS_BY
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
+from pkn_protocol.records.recognised import is_part
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.values import value_class
@@ -31,6 +32,7 @@ from pknd.storage.store.records.lookup import (
     get_row,
     held_of_row,
 )
+from pknd.storage.store.records.recognised import reindex_words
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
@@ -54,6 +56,10 @@ def name_of(remark: Record) -> Cid:
     return remark.replaces[0] if remark.replaces else remark.id
 
 
+def is_never_shown(remark: Record) -> bool:
+    return is_part(remark) or sign_off_of(remark) is not None
+
+
 def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
     """Index a stored remark, and update which remarks count."""
     if isinstance(remark.body, Tagging):
@@ -66,6 +72,8 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
     """Update `shown` of the remarks affected by adding or removing this one."""
+    if is_part(remark):
+        reindex_words(db, remark)
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)
         rows = db.execute(
@@ -76,7 +84,7 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
         changed = [
             (rowid, counts)
             for rowid, shown, counts, block in rows
-            if bool(shown) != bool(counts) and not (counts and block and sign_off_of(decoded(block)))
+            if bool(shown) != bool(counts) and not (counts and block and is_never_shown(decoded(block)))
         ]
     else:
         group = (remark.item, remark.kind, remark.author)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -11,15 +12,7 @@ from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
 from tqdm import tqdm
 
 from pknd.base.worker import Pipes
-from pknd.formats.embedding.models import (
-    CONFIG,
-    FAILED,
-    PROGRESS,
-    PUBLISHED,
-    ModelError,
-    Published,
-    digest_of,
-)
+from pknd.formats.hub.download import CONFIG, FAILED, PROGRESS, ModelError, Published, digest_of
 
 
 def _download(model: Published, pipes: Pipes) -> Path:
@@ -71,9 +64,9 @@ def _reason(error: BaseException) -> str:
 
 
 def serve(pipes: Pipes) -> None:
-    def answer(name: bytes) -> bytes:
+    def answer(request: bytes) -> bytes:
         try:
-            return os.fsencode(_download(PUBLISHED[name.decode()], pipes))
+            return os.fsencode(_download(Published(**json.loads(request)), pipes))
         # The client passes on the errors of the libraries below it.
         except Exception as error:
             pipes.send(FAILED, _reason(error).encode())

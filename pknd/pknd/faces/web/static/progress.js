@@ -1,13 +1,15 @@
-// Follows the download and the reading, without touching the form below. Then runs the search that waits.
+// Follows work in the background, without touching the form below. Then runs a search that waits for it.
 (async () => {
-  let shown = document.getElementById("meaning-state");
+  let shown = document.getElementById("progress-state");
   while (shown?.hasAttribute("data-busy")) {
     await new Promise((resolve) => setTimeout(resolve, 1000));
     if (document.hidden) continue;
-    const answer = await fetch("/meaning").catch(() => null);
+    const answer = await fetch(location.pathname).catch(() => null);
     if (!answer?.ok) continue;
     const view = new DOMParser().parseFromString(await answer.text(), "text/html");
-    const fresh = view.getElementById("meaning-state");
+    const fresh = view.getElementById("progress-state");
+    // A command in it may be selected.
+    if (fresh?.isEqualNode(shown)) continue;
     shown.replaceWith(fresh ?? "");
     shown = fresh;
   }

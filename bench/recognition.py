@@ -1,0 +1,144 @@
+"""Recognition beside its bare engines, and the memory that an hour's recording needs.
+
+`PKN_BENCH_RECOGNITION` names a folder with `speech/` (recordings) and `scans/` (PDFs of pictures).
+One member recognises, and a colleague without engines searches. Bare tesseract gets the pages from
+pdftoppm. Bare Whisper is pkn's converted model in this process, with fixed windows and no filter for silence.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import psutil
+
+from bench.cpu import seconds_of, wait_for_rest
+from bench.daemons import ask, pid_of
+from bench.report import Figure, Skipped
+from pkn_protocol.control.status import STATUS
+from pknd.formats.hub.download import Download
+from pknd.formats.recognition.speech import PUBLISHED
+from tests.support.harness import Node, running
+
+_WORD = re.compile(r"[^\W\d_]{4,}")
+_MOST_POLLS = 20_000
+_ONE_THREAD = {"OMP_THREAD_LIMIT": "1", "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
+
+
+def run() -> Iterator[Figure]:
+    inputs = Path(os.environ.get("PKN_BENCH_RECOGNITION") or "absent").resolve()
+    if not inputs.is_dir():
+        raise Skipped("PKN_BENCH_RECOGNITION names no folder")
+    os.environ.update(_ONE_THREAD)
+    with TemporaryDirectory() as name:
+        folder, scans = Path(name), sorted(inputs.glob("scans/*.pdf"))
+        minutes, hour = (_joined(sorted(inputs.glob("speech/*")), folder, length) for length in (6, 60))
+        yield from _beside("scans", scans, lambda: _bare_tesseract(scans, folder), folder)
+        yield from _beside("six minutes, base model", [minutes], lambda: _bare_whisper(minutes), folder)
+        peaks = []
+        for file in (hour, minutes):
+            with running(node := Node(file.stem, folder)):
+                node.pkn("publish", str(file))
+                node.pkn("config", "set", "speech_model", "tiny")
+                peaks.append(_recognise(node, "mine"))
+        yield Figure("an hour, tiny model: most memory", peaks[0], "MiB", beside=("six minutes", peaks[1]))
+
+
+def _joined(recordings: Sequence[Path], folder: Path, minutes: int) -> Path:
+    """Join recordings, and repeat them up to a length."""
+    once, file = folder / "once.wav", folder / f"talk{minutes}.m4a"
+    if not once.exists():
+        sources = [word for one in recordings for word in ("-i", str(one))]
+        _output(
+            "ffmpeg",
+            *sources,
+            "-filter_complex",
+            f"concat={len(recordings)}:v=0:a=1",
+            "-ac",
+            "1",
+            "-ar",
+            "16000",
+            once,
+        )
+    _output("ffmpeg", "-stream_loop", "-1", "-i", once, "-t", str(60 * minutes), "-aac_coder", "fast", file)
+    return file
+
+
+def _beside(name: str, files: Sequence[Path], bare: Callable[[], str], folder: Path) -> Iterator[Figure]:
+    began = _own_seconds()
+    words = {word.lower() for word in _WORD.findall(bare().replace("-\n", ""))}
+    bare_seconds = _own_seconds() - began
+    with _team(folder / name[:3]) as (anna, bruno):
+        for file in files:
+            anna.pkn("publish", str(file), "--to", "aero", "--title", "File")
+        wait_for_rest(pid := pid_of(anna), pid_of(bruno), pause=2)
+        began = seconds_of(pid)
+        _recognise(anna, "mine")
+        wait_for_rest(pid, pid_of(bruno), pause=2)
+        yield Figure(
+            f"{name}: CPU time", seconds_of(pid) - began, "s", beside=("the bare engine", bare_seconds)
+        )
+        # Quotes allow no correction of the spelling.
+        found = sum(bool(ask(bruno.control, f'"{word}"')["hits"]) for word in words)
+        yield Figure(
+            f"{name}: words that a colleague finds", found, "", beside=("the bare engine's", len(words))
+        )
+
+
+@contextmanager
+def _team(folder: Path) -> Iterator[tuple[Node, Node]]:
+    anna, bruno = Node("Anna", folder), Node("Bruno", folder)
+    with running(anna), running(bruno):
+        anna.pkn("team", "new", "aero")
+        bruno.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+        yield anna, bruno
+
+
+def _recognise(node: Node, files: str) -> float:
+    """Recognise all files. Return the most memory of the daemon with its children, in MiB."""
+    node.pkn("config", "set", "recognise", files)
+    daemon, most = psutil.Process(pid_of(node)), 0
+    for poll in range(_MOST_POLLS):
+        with suppress(psutil.NoSuchProcess):
+            most = max(most, sum(one.memory_info().rss for one in (daemon, *daemon.children())))
+        if poll % 10 == 9 and (state := node.control.call(STATUS).recognition):
+            if state.obstacles or state.failed:
+                raise RuntimeError(str(state.obstacles or state.failed))
+            if state.done == state.total:
+                return most / 2**20
+        time.sleep(0.2)
+    raise RuntimeError("the recognition does not end")
+
+
+def _bare_tesseract(scans: Sequence[Path], folder: Path) -> str:
+    for file in scans:
+        _output("pdftoppm", "-gray", "-r", "300", file, folder / file.stem)
+    return "".join(_output("tesseract", page, "stdout").decode() for page in sorted(folder.glob("*.pgm")))
+
+
+def _bare_whisper(file: Path) -> str:
+    import numpy as np
+
+    from pknd.formats.recognition.whisper import Model
+
+    model = Model(Download("system").folder_of(PUBLISHED["base"]))
+    samples = np.frombuffer(_output("ffmpeg", "-i", file, "-f", "f32le", "-"), np.float32)
+    return " ".join(
+        model.heard(samples[at : at + 480_000])[0].decode(errors="replace")
+        for at in range(0, len(samples), 480_000)
+    )
+
+
+def _output(*command: str | Path) -> bytes:
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=True).stdout
+
+
+def _own_seconds() -> float:
+    return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))

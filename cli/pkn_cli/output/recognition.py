@@ -1,0 +1,32 @@
+"""Recognition of recordings and scans on a terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pkn_cli.output.amounts import count, size
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.references import item_ref
+from pkn_protocol.control.recognition import OFF, RecognitionState
+
+
+def recognition_line(state: RecognitionState | None) -> str:
+    if state is None or state.setting == OFF:
+        return ""
+    parts = [harmless(state.setting), f"{state.done:,} of {count(state.total, 'file')} done"]
+    if state.downloaded:
+        parts.append(f"downloading the model, {size(state.downloaded)} so far")
+    elif state.title is not None:
+        parts.append(
+            f"now {harmless(state.title)}" + ("" if state.percent is None else f" ({state.percent} %)")
+        )
+    if state.absent:
+        parts.append(f"{state.absent:,} not on this machine yet")
+    return ", ".join(parts)
+
+
+def failure_lines(state: RecognitionState | None) -> Iterator[str]:
+    for file in state.failed if state else ():
+        yield harmless(f"{file.title} ({item_ref(file.item)}) lacks recognised words: {file.problem}")
+    if state and state.failures > len(state.failed):
+        yield f"{count(state.failures - len(state.failed), 'more file')} with missing words"

@@ -1,0 +1,1 @@
+"""Pinned models from Hugging Face."""

@@ -1,0 +1,1 @@
+"""Recognition of words in pictures and sound, by tesseract and Whisper."""

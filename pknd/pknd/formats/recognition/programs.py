@@ -1,0 +1,130 @@
+"""The installed programs tesseract and ffmpeg: the commands that install them, and their runs."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from subprocess import DEVNULL, PIPE, Popen
+from typing import IO, cast
+
+from pkn_system import system
+from pknd.base.programs import find_program
+
+NICENESS = 10
+"""A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
+_MEMORY_BYTES = 2 * 1024**3
+"""Address space. The libraries of ffmpeg alone take a third of it."""
+_SECONDS = 600.0
+"""For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
+_ENVIRONMENT = {"OMP_THREAD_LIMIT": "1"}
+LANGUAGE = "language"
+_INSTALLERS = {
+    "apt": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
+    "dnf": ("sudo dnf install", {"ffmpeg": "ffmpeg-free", LANGUAGE: "tesseract-langpack-{code}"}),
+    "pacman": ("sudo pacman -S", {LANGUAGE: "tesseract-data-{code}"}),
+    "winget": ("winget install", {"tesseract": "UB-Mannheim.TesseractOCR", "ffmpeg": "Gyan.FFmpeg"}),
+    "brew": ("brew install", {LANGUAGE: "tesseract-lang"}),
+}
+"""Each package manager's command, and its names of packages where they differ. A Mac may need brew first."""
+
+
+class Missing(Exception):
+    """Something must be installed first. `command` does that."""
+
+    def __init__(self, problem: str, command: str | None = None) -> None:
+        super().__init__(problem)
+        self.command = command
+
+
+class FileFailed(Exception):
+    """One file cannot be recognised. The message says why."""
+
+
+def install_command(program: str | None, languages: Sequence[str] = ()) -> str | None:
+    """Write the command that installs a program and packs for tesseract; None if there is none."""
+    command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
+    packs = (names.get(LANGUAGE, "").format(code=one, dashed=one.replace("_", "-")) for one in languages)
+    packages = dict.fromkeys(filter(None, (program and names.get(program, program), *packs)))
+    return " ".join((command, *packages)) if packages else None
+
+
+class Output:
+    """The output of a running program."""
+
+    def __init__(self, process: Popen[bytes], given: Iterable[bytes]) -> None:
+        self._process = process
+        self._failure: Exception | None = None
+        self._feeder = threading.Thread(target=self._feed, args=(given,), name="pkn-feed", daemon=True)
+        self._feeder.start()
+
+    def read(self, count: int) -> bytes:
+        """Read so many bytes, or fewer at the end. Raises FileFailed, or what the input has raised."""
+        timer = threading.Timer(_SECONDS, self._process.kill)
+        timer.start()
+        try:
+            data = cast("IO[bytes]", self._process.stdout).read(count)
+            status = self._process.wait() if len(data) < count else 0
+            is_late = timer.finished.is_set()
+        finally:
+            timer.cancel()
+        if self._failure is not None:
+            raise self._failure
+        if status:
+            raise FileFailed("it takes too long" if is_late else "it is damaged, or of an unknown format")
+        return data
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
+        self._feeder.join()
+        cast("IO[bytes]", self._process.stdout).close()
+
+    def _feed(self, given: Iterable[bytes]) -> None:
+        # A program that has read enough, or has failed, closes its input.
+        with suppress(OSError), cast("IO[bytes]", self._process.stdin) as pipe:
+            chunks = iter(given)
+            while (chunk := self._next(chunks)) is not None:
+                pipe.write(chunk)
+
+    def _next(self, chunks: Iterator[bytes]) -> bytes | None:
+        try:
+            return next(chunks, None)
+        except Exception as error:  # The reading thread raises it.
+            self._failure = error
+            return None
+
+
+class Runner:
+    """Runner of one program at a time, at low priority and within limits. Any thread may `close` it."""
+
+    def __init__(self) -> None:
+        self._process: Popen[bytes] | None = None
+        self._is_closed = False
+
+    @contextmanager
+    def running(self, command: Sequence[str], given: Iterable[bytes] = ()) -> Iterator[Output]:
+        """Start a program that reads `given`. Raises Missing if it does not start."""
+        environment = {**os.environ, **_ENVIRONMENT}
+        try:
+            process = system.start_apart(
+                command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL
+            )
+        except OSError as error:
+            raise Missing(f"{command[0]} does not start: {error.strerror}") from error
+        self._process = process
+        if self._is_closed:
+            process.kill()
+        # It has no input yet.
+        system.restrain(process.pid, NICENESS, _MEMORY_BYTES)
+        output = Output(process, given)
+        try:
+            yield output
+        finally:
+            output.close()
+
+    def close(self) -> None:
+        self._is_closed = True
+        if self._process is not None:
+            self._process.kill()

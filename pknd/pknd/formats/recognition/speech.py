@@ -1,0 +1,89 @@
+"""Recognition of speech: the daemon's side of the process that runs Whisper. All methods block."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from importlib.util import find_spec
+from pathlib import Path
+
+from pkn_protocol.records.recognised import Paragraph
+from pknd.base.programs import find_program
+from pknd.base.worker import Worker, WorkerFailed
+from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
+from pknd.formats.media.reader import Read
+from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
+from pknd.formats.recognition.sound import windows
+from pknd.formats.recognition.steps import Step
+
+_TOKENIZER = "27fc476bfe7f17299480be2273fc0608e4d5a99aba2ab5dec5374b4482d1a566"
+PUBLISHED = {
+    name: Published(
+        f"openai/whisper-{name}", revision, {CONFIG: config, TOKENIZER: _TOKENIZER, WEIGHTS: weights}
+    )
+    for name, revision, config, weights in (
+        (
+            "tiny",
+            "169d4a4341b33bc18d8881c4b69c2e104e1cc0af",
+            "ffdccec4f3211f4c63310f2b7098f309fe70f3952cedc5e4d11e43f5b2379b98",
+            "7ebd0e69e78190ffe1438491fa05cc1f5c1aa3a4c4db3bc1723adbb551ea2395",
+        ),
+        (
+            "base",
+            "e37978b90ca9030d5170a5c07aadb050351a65bb",
+            "a153c53883a6799b6f056b4a8d1a515c9926d03994682ba88a7616618d7da0c1",
+            "07cadb9f25677c8d50df603e66a98fbd842cce45047139baeb16e6219a1e807b",
+        ),
+        (
+            "small",
+            "973afd24965f72e36ca33b3055d56a652f456b4d",
+            "e6a2b489da1b5aed65a8eb8d1e7466fa867ad5643a8bc138ba708bd56b2875c4",
+            "1d7734884874f1a1513ed9aa760a4f8e97aaa02fd6d93a3a85d27b2ae9ca596b",
+        ),
+    )
+}
+_MOST_SECONDS = 12 * 3600
+_WINDOW_SECONDS = 900.0
+"""Time for one window. It needs a few seconds, but all other programs come first."""
+_IDLE_SECONDS = 60.0
+_ENVIRONMENT = dict.fromkeys(("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "VECLIB_MAXIMUM_THREADS"), "1")
+
+
+def find_ffmpeg() -> str:
+    """Return the path of ffmpeg. Raises Missing if speech lacks that or the library."""
+    if find_spec("ctranslate2") is None:
+        problem = "recordings need pkn's extra for speech; add it in the folder that you installed pkn from"
+        raise Missing(problem, "uv run start.py --speech")
+    if (program := find_program("ffmpeg")) is None:
+        raise Missing("recordings need the program ffmpeg", install_command("ffmpeg"))
+    return program
+
+
+class Whisper:
+    """A model in a process that ends when it is unused."""
+
+    def __init__(self, runner: Runner, ffmpeg: str, folder: Path) -> None:
+        self._runner, self._ffmpeg = runner, ffmpeg
+        self._has_worked = False
+        self.worker = Worker(
+            "pknd.formats.recognition.whisper",
+            str(folder),
+            seconds=_WINDOW_SECONDS,
+            idle_seconds=_IDLE_SECONDS,
+            environment=_ENVIRONMENT,
+        )
+
+    def steps(self, read: Read, size: int, start: int, duration_ms: int | None) -> Iterator[Step]:
+        """Recognise a file from a second on. Raises FileFailed or ModelError."""
+        for first, end, samples in windows(self._runner, self._ffmpeg, read, size, start):
+            if first >= _MOST_SECONDS:
+                raise FileFailed(f"pkn recognises only its first {_MOST_SECONDS // 3600} hours")
+            try:
+                text = self.worker.ask(samples, raise_failure).decode(errors="replace")
+            except WorkerFailed as error:
+                # A model that has worked before must not hold up the other files.
+                failure = FileFailed if self._has_worked else ModelError
+                raise failure(f"the model's process failed ({error})") from error
+            self._has_worked = True
+            yield Step(
+                [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
+            )

@@ -1,0 +1,16 @@
+"""The result of recognising one page, or half a minute of sound."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pkn_protocol.records.recognised import Paragraph
+
+
+class Step(NamedTuple):
+    """The paragraphs before the position `end`. `share` is the part of the file that is done, if known."""
+
+    paragraphs: Sequence[Paragraph]
+    end: int
+    share: float | None

@@ -1,0 +1,109 @@
+"""The confined process that runs Whisper. Its argument is a folder with a model as Hugging Face has it.
+
+A request is up to 30 seconds of samples. The reply is their words, and empty if nobody speaks.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import tempfile
+import zlib
+from pathlib import Path
+
+import ctranslate2
+import numpy as np
+
+from pkn_system import system
+from pknd.base.worker import Pipes
+from pknd.formats.hub.download import CONFIG, FAILED, TOKENIZER, WEIGHTS
+from pknd.formats.hub.tensors import Floats
+from pknd.formats.recognition.conversion import convert, vocabulary_of
+from pknd.formats.recognition.programs import NICENESS
+from pknd.formats.recognition.sound import RATE, WINDOW_SECONDS
+
+_MEMORY_BYTES = 6 * 1024**3
+"""Address space, which also suffices for a large model."""
+_FRAME, _HOP = 400, 160
+_SILENT = 1e-3
+"""Sound that never exceeds this share of the full scale is not given to the model."""
+_MOST_NO_SPEECH, _MOST_COMPRESSION = 0.6, 2.4
+"""In silence and hum Whisper invents words, or repeats them. These limits are those of its makers."""
+_PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
+_BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
+    chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
+}
+"""The tokenizer writes each byte as a printable character."""
+
+
+class Model:
+    def __init__(self, folder: Path) -> None:
+        config = json.loads((folder / CONFIG).read_bytes())
+        # This takes two seconds, and leaves no second copy of the model to keep up to date.
+        with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:
+            convert(config, vocabulary_of(folder / TOKENIZER), folder / WEIGHTS, converted)
+            self._whisper = ctranslate2.models.Whisper(converted, compute_type="auto", intra_threads=1)
+        self._filters = _mel_filters(config["num_mel_bins"])
+
+    def answer(self, request: bytes) -> bytes:
+        samples = np.frombuffer(request, "<i2").astype(np.float32) / np.float32(32768)
+        if np.abs(samples).max() <= _SILENT:
+            return b""
+        text, no_speech = self.heard(samples)
+        is_invented = no_speech > _MOST_NO_SPEECH or len(text) > _MOST_COMPRESSION * len(zlib.compress(text))
+        return b"" if is_invented else text
+
+    def heard(self, samples: Floats) -> tuple[bytes, float]:
+        """Return the model's text, and the probability that nobody speaks."""
+        whisper = self._whisper
+        encoded = whisper.encode(ctranslate2.StorageView.from_array(self._features(samples)))
+        task = (
+            [whisper.detect_language(encoded)[0][0][0], "<|transcribe|>"] if whisper.is_multilingual else []
+        )
+        prompt = ["<|startoftranscript|>", *task, "<|notimestamps|>"]
+        [result] = whisper.generate(encoded, [prompt], beam_size=1, return_no_speech_prob=True)
+        tokens = (token for token in result.sequences[0] if not token.startswith("<|"))
+        return bytes(_BYTE_OF[char] for token in tokens for char in token).strip(), result.no_speech_prob
+
+    def _features(self, samples: Floats) -> Floats:
+        """Compute the logarithmic mel spectrogram that the model was trained on."""
+        padded = np.pad(np.pad(samples, (0, RATE * WINDOW_SECONDS - len(samples))), _FRAME // 2, "reflect")
+        frames = np.lib.stride_tricks.sliding_window_view(padded, _FRAME)[::_HOP][:-1]
+        power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME + 1)[:-1].astype(np.float32))) ** 2
+        levels = np.log10(np.maximum(self._filters @ power.T, 1e-10))
+        return np.ascontiguousarray([(np.maximum(levels, levels.max() - 8) + 4) / 4], np.float32)
+
+
+def _mel_filters(count: int) -> Floats:
+    """Make triangles of equal area on Slaney's scale, which is linear up to 1 kHz and then logarithmic."""
+    step = np.log(6.4) / 27
+    mels = np.linspace(0, 15 + np.log(RATE / 2000) / step, count + 2)
+    corners = np.where(mels < 15, mels * 200 / 3, 1000 * np.exp((mels - 15) * step))
+    frequencies = np.fft.rfftfreq(_FRAME, 1 / RATE)
+    triangles = (corners[at : at + 3] for at in range(count))
+    return np.array(
+        [np.interp(frequencies, one, [0, 2 / (one[2] - one[0]), 0]) for one in triangles], np.float32
+    )
+
+
+def serve(pipes: Pipes, folder: str) -> None:
+    system.restrain(os.getpid(), NICENESS, _MEMORY_BYTES)
+    try:
+        model = Model(Path(folder))
+        # Libraries load some parts at their first use, which confinement would forbid.
+        np.fft.rfft(np.zeros(_FRAME, np.float32))
+    # The libraries raise plain exceptions.
+    except Exception as error:
+        cause = error.strerror if isinstance(error, OSError) else "it is damaged, or no Whisper model"
+        pipes.send(FAILED, f"the model in {folder} cannot be loaded: {cause}".encode(errors="replace"))
+        # The daemon reads only after it has written.
+        pipes.serve(lambda _: b"")
+        return
+    system.trim_heap()
+    system.confine(_MEMORY_BYTES)
+    pipes.serve(model.answer)
+
+
+if __name__ == "__main__":
+    serve(Pipes.to_daemon(), *sys.argv[1:])

@@ -1,0 +1,84 @@
+"""Corrections of a file's recognised words by its writers."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.recognition import Corrected, CorrectRequest
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.recognised import PARAGRAPH_BYTES, Paragraph, one_line
+from pkn_protocol.text.passages import UNSPACED
+from pknd.base.errors import DomainError
+from pknd.library.publishing.gate import UnsignedRecord, retraction_draft, word_drafts
+from pknd.library.publishing.premises import replanning, same_heads, same_remarks
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import find_with_state
+from pknd.library.remarks.service import check_secret
+from pknd.library.versions.editors import may_correct
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.store import Store
+
+_LETTER = rf"[^\W{UNSPACED}]"
+"""A sign that continues a word."""
+
+
+class Corrections:
+    def __init__(self, store: Store, publisher: Publisher) -> None:
+        self._store, self._publisher = store, publisher
+
+    async def correct(self, ref: str, request: CorrectRequest) -> Corrected:
+        """Replace words wherever they stand whole, since a name is mostly misheard more than once."""
+        wrong, right = one_line(request.wrong), one_line(request.right)
+        if not wrong:
+            raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
+        await asyncio.to_thread(check_secret, right, PUBLIC)
+        edges = (f"(?<!{_LETTER})", wrong[0]), (f"(?!{_LETTER})", wrong[-1])
+        before, after = (edge if re.match(_LETTER, char) else "" for edge, char in edges)
+        pattern = re.compile(before + re.escape(wrong) + after, re.IGNORECASE)
+
+        async def act() -> Corrected:
+            done, drafts = await self._store.read(lambda db: self._plan(db, ref, pattern, right))
+            await self._publisher.commit(drafts)
+            await self._store.erase_traces()
+            return done
+
+        return await replanning(act)
+
+    def _plan(
+        self, db: sqlite3.Connection, ref: str, wrong: re.Pattern[str], right: str
+    ) -> tuple[Corrected, list[UnsignedRecord]]:
+        (held, state), view = find_with_state(db, ref), self._publisher.people
+        if not (words := recognised_in(db, held.record)).parts:
+            raise DomainError(ErrorCode.CONFLICT, "it has no recognised words", "name a recording or a scan")
+        if not may_correct(state, view):
+            raise DomainError(
+                ErrorCode.NOT_YOURS, "only its author, or a writer of its team, can correct its words"
+            )
+        places = {part: sum(len(wrong.findall(one.text)) for one in part.paragraphs) for part in words.parts}
+        if not (ids := {part.id for part, count in places.items() if count and part.id}):
+            raise DomainError(
+                ErrorCode.CONFLICT, "its recognised words lack these", "type them as they stand there"
+            )
+
+        def corrected(paragraph: Paragraph) -> Paragraph:
+            text = one_line(wrong.sub(lambda _: right, paragraph.text))
+            if len(text.encode()) > PARAGRAPH_BYTES:
+                raise DomainError(ErrorCode.TOO_LARGE, "a paragraph would get too long", "use fewer words")
+            return paragraph._replace(text=text)
+
+        parts = [
+            replace(part, paragraphs=tuple(map(corrected, part.paragraphs)), edits=part.edits + 1)
+            for part in words.parts
+            if part.id in ids
+        ]
+        drafts = word_drafts(held.record, parts, same_heads(state), same_remarks(db, state.item))
+        # The words may be ones that the user wants gone, and earlier releases would show both wordings.
+        own = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]
+        drafts += [retraction_draft(state.audience, cid) for cid in own]
+        return Corrected(cid_text(state.item), sum(places.values())), drafts

@@ -1,0 +1,86 @@
+"""The engines of one session of recognition, which are prepared when the first file needs them."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Generator
+from pathlib import Path
+from typing import TypeVar
+
+from pkn_protocol.records.model import Payload
+from pkn_protocol.records.recognised import SCAN, SPEECH
+from pknd.base.threads import background_threads
+from pknd.formats.hub.download import Download
+from pknd.formats.media.reader import MediaReader
+from pknd.formats.recognition.programs import Runner
+from pknd.formats.recognition.scans import Tesseract
+from pknd.formats.recognition.speech import PUBLISHED, Whisper, find_ffmpeg
+from pknd.formats.recognition.steps import Step
+from pknd.library.contents.parts import part_reader
+from pknd.storage.config.settings import Config
+from pknd.storage.store.store import Store
+
+T = TypeVar("T")
+_LEAST_TEXTS, _LEAST_SHARE, _MOST_LANGUAGES = 3, 0.1, 3
+"""Limits for a language of the user's texts. Each further one makes tesseract slower."""
+
+
+class Engines:
+    def __init__(self, store: Store, config: Callable[[], Config]) -> None:
+        self._store, self._config = store, config
+        self._thread = background_threads(1, "pkn-recognise")
+        self._runner, self._reader = Runner(), MediaReader()
+        self._tesseract: Tesseract | None = None
+        self._whisper: Whisper | None = None
+        self.download: Download | None = None
+
+    async def steps(self, kind: str | None, payload: Payload, start: int) -> AsyncGenerator[Step, None]:
+        """Recognise a content from a position on. Raises as the engines and `part_reader` do."""
+        if kind == SPEECH and self._whisper is None:
+            self._whisper = Whisper(self._runner, await self._in_thread(find_ffmpeg), await self._model())
+        steps = self._steps(kind, payload, start)
+        try:
+            while (step := await self._in_thread(lambda: next(steps, None))) is not None:
+                yield step
+        finally:
+            # After a cancellation this waits its turn, until `close` has ended the step in progress.
+            self._thread.submit(steps.close)
+
+    async def close(self) -> None:
+        self._runner.close()
+        workers = [one.worker for one in (self._whisper, self.download) if one is not None]
+        for close in (self._reader.close, *(worker.close for worker in workers), self._thread.shutdown):
+            await asyncio.to_thread(close)
+
+    def _steps(self, kind: str | None, payload: Payload, start: int) -> Generator[Step, None, None]:
+        read, size = part_reader(self._store, payload), payload.size
+        if kind == SCAN:
+            if self._tesseract is None:
+                languages = self._config().scan_languages or self._store.read_now(self._languages)
+                self._tesseract = Tesseract(self._runner, self._reader, languages)
+            yield from self._tesseract.steps(payload.type, read, size, start)
+        elif self._whisper is not None:
+            facts = self._reader.facts(payload.type, read, size, text=False)
+            yield from self._whisper.steps(read, size, start, facts.duration_ms if facts else None)
+
+    def _languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
+        """List the setting `lang`, and the languages of many texts on this machine."""
+        rows = db.execute(
+            "SELECT lang FROM document_total WHERE lang <> '' GROUP BY lang HAVING sum(documents) >= ?"
+            " AND sum(length) >= ? * (SELECT total(length) FROM document_total) ORDER BY sum(length) DESC",
+            (_LEAST_TEXTS, _LEAST_SHARE),
+        )
+        return tuple(dict.fromkeys((self._config().lang, *(lang for (lang,) in rows))))[:_MOST_LANGUAGES]
+
+    async def _model(self) -> Path:
+        config = self._config()
+        if (model := PUBLISHED.get(config.speech_model)) is None:
+            return Path(config.speech_model)
+        self.download = download = Download(config.proxy)
+        folder = await self._in_thread(lambda: download.folder_of(model))
+        self.download = None
+        return folder
+
+    async def _in_thread(self, work: Callable[[], T]) -> T:
+        return await asyncio.get_running_loop().run_in_executor(self._thread, work)

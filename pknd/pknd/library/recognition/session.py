@@ -1,0 +1,169 @@
+"""Work through the queue of files, one at a time, for as long as the settings stay the same."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from contextlib import aclosing
+from functools import partial
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.recognition import Obstacle
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.recognised import SCAN, SPEECH, Recognised, kind_of
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.formats.hub.download import ModelError
+from pknd.formats.recognition.programs import FileFailed, Missing
+from pknd.formats.recognition.steps import Step
+from pknd.library.contents.reader import ContentReader
+from pknd.library.publishing.premises import Overtaken
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.reading.recordings import is_transcript, joined_files
+from pknd.library.recognition.engines import Engines
+from pknd.library.recognition.writing import has_lost_words, write_steps
+from pknd.storage.config.settings import Config
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents import recognition as queue
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.states import state_of
+
+_FETCH_SECONDS = 60.0
+_GATHER_SECONDS = 1.0
+_LOOK_AGAIN_SECONDS = 60.0
+"""Pause before a further look for a missing program or content."""
+_FILE_PAUSE_SECONDS, _MODEL_PAUSE_SECONDS = 3600.0, 24 * 3600.0
+"""Longest pauses. Each try of a model may download it whole."""
+_CAUSES = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
+
+
+class Session:
+    def __init__(
+        self,
+        env: Environment,
+        config: Callable[[], Config],
+        publisher: Publisher,
+        contents: ContentReader,
+        scope: Callable[[], queue.Scope],
+    ) -> None:
+        self._env, self._store, self._publisher = env, env.store, publisher
+        self._contents, self._scope = contents, scope
+        self.engines = Engines(env.store, config)
+        self.obstacles = dict[str, Obstacle]()
+        """The reason why the files of a kind wait."""
+        self.current: tuple[str, float | None] | None = None
+        """The title of the file in progress, and its share that is done."""
+        self._paused_until = dict[str | int, float]()
+        """The kinds with an obstacle, and the rows of the files whose content is missing."""
+        self._failures = Counter[str | int]()
+        self._enqueued_at = -1
+
+    async def run(self) -> None:
+        changed = self._store.changes.wakeup(*_CAUSES)
+        try:
+            while True:
+                while (held := await self._next()) is not None:
+                    await self._store.pause.wait()
+                    await self._take(held)
+                await changed.wait(
+                    _LOOK_AGAIN_SECONDS if self._paused_until else None, gather=_GATHER_SECONDS
+                )
+        finally:
+            await self.engines.close()
+
+    async def _next(self) -> Held | None:
+        store, scope, now = self._store, self._scope(), self._env.monotonic()
+        if self._enqueued_at != (changes := store.changes.count(*_CAUSES)):
+            self._enqueued_at = changes
+            while new := await store.read(partial(queue.new_files, scope=scope)):
+                await store.write(partial(queue.enqueue, files=new))
+        self._paused_until = paused = {one: end for one, end in self._paused_until.items() if end > now}
+        kinds, absent = {SCAN, SPEECH} - paused.keys(), [one for one in paused if isinstance(one, int)]
+        held = await store.read(lambda db: queue.next_file(db, scope, kinds, absent))
+        if held is None:
+            self.obstacles = {kind: one for kind, one in self.obstacles.items() if kind in paused}
+        return held
+
+    def _postpone(self, what: str | int, longest: float) -> None:
+        """Pause a kind or a file, four times as long after each failure."""
+        seconds = min(_LOOK_AGAIN_SECONDS * 4 ** self._failures[what], longest)
+        self._failures[what] += seconds < longest
+        self._paused_until[what] = self._env.monotonic() + seconds
+
+    async def _take(self, held: Held) -> None:
+        kind = kind_of(held.record) or SCAN
+        try:
+            problem = await self._recognise(held)
+        except Overtaken:
+            return
+        except Missing as error:
+            self.obstacles[kind] = Obstacle(str(error), error.command)
+            self._postpone(kind, _LOOK_AGAIN_SECONDS)
+            return
+        except ModelError as error:
+            self.obstacles[kind] = Obstacle(str(error))
+            log.event("recognition.model_failed", LogLevel.WARNING, error=str(error))
+            self._postpone(kind, _MODEL_PAUSE_SECONDS)
+            return
+        except FileFailed as error:
+            problem = str(error)
+        except (LookupError, OriginalChanged, BadManifest, BadChunk):
+            problem = "its content has changed or is damaged on this computer"
+        except DomainError as error:
+            if not await self._store.read(lambda db: is_complete(db, held.rowid)):
+                self._postpone(held.rowid, _FILE_PAUSE_SECONDS)
+                return
+            if error.code == ErrorCode.NO_ROOM:
+                raise
+            problem = error.message
+        except Exception as error:  # A bug must not stop the queue at this file.
+            log.failure("recognition.failed", error)
+            problem = "pkn failed on it; its log says how"
+        finally:
+            self.current = None
+        if problem is not None:
+            log.event("recognition.failed", LogLevel.INFO, item=cid_text(held.record.item_id), why=problem)
+        await self._store.write(partial(queue.note_outcome, held=held, problem=problem))
+
+    async def _recognise(self, held: Held) -> str | None:
+        """Recognise what is left of a file. Return the reason if words were left out."""
+        version, item = held.record, body_of(held.record)
+
+        def read(db: sqlite3.Connection) -> tuple[ItemState, Recognised, bool, bool]:
+            has_transcript = any(map(is_transcript, joined_files(db, held)))
+            return (
+                state_of(db, version.item_id),
+                recognised_in(db, version),
+                has_lost_words(db, version),
+                has_transcript,
+            )
+
+        state, words, is_erased, has_transcript = await self._store.read(read)
+        if version.id not in state.heads:
+            raise Overtaken
+        if words.is_complete or has_transcript or item.payload is None:
+            return None
+        if is_erased:
+            return "an admin has erased words or comments of it, so only a new upload is recognised"
+        await self._contents.need(held, _FETCH_SECONDS)
+        kind, secrets = kind_of(version), list[str]()
+        self.current = item.title, None
+
+        async def shown(steps: AsyncIterator[Step]) -> AsyncIterator[Step]:
+            async for step in steps:
+                self.obstacles.pop(kind or SCAN, None)
+                self.current = item.title, step.share
+                yield step
+
+        async with aclosing(self.engines.steps(kind, item.payload, words.end)) as steps:
+            await write_steps(self._publisher, state, version, words.end, shown(steps), secrets.append)
+        return f"a passage looks like {secrets[0]}, and was left out" if secrets else None

@@ -1,0 +1,86 @@
+"""Lookup of a file's recognised words (SPEC, Recognised words). Their comments are never `shown`."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.caches import word_cache
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.recognised import MARK, NO_WORDS, Part, Recognised, counting, kind_of, read_part
+from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.index.document_texts import read_later
+from pknd.storage.store.index.index import add_document
+from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
+from pknd.storage.store.records.states import state_of
+
+NO_PART = f"mark IS NOT '{MARK}'"
+"""SQL that leaves the comments with recognised words out."""
+_PARTS = f"record INDEXED BY record_mark WHERE mark = '{MARK}' AND item = ?"
+_MOST_PARTS = 2048
+"""Parts of one file that are read, the newest first: some 5,000 pages."""
+
+
+@word_cache(maxsize=_MOST_PARTS)
+def _part_in(block: bytes) -> Part | None:
+    return read_part(decoded(block))
+
+
+def recognised_in(db: sqlite3.Connection, version: Record) -> Recognised:
+    """Read the words that count for the content of a version."""
+    if kind_of(version) is None:
+        return NO_WORDS
+    if db.execute(f"SELECT 1 FROM {_PARTS}", (version.item_id,)).fetchone() is None:  # noqa: S608
+        return NO_WORDS
+    state = state_of(db, version.item_id)
+    rows = db.execute(
+        f"SELECT subject, time, block FROM {_PARTS} AND understood AND audience IS ? AND (? OR author = ?)"  # noqa: S608
+        " ORDER BY time DESC, id DESC LIMIT ?",
+        (version.item_id, version.audience, state.circle is not None, state.owner, _MOST_PARTS),
+    ).fetchall()
+    same = {about for about in {row[0] for row in rows} if has_content_of(db, about, version)}
+    return counting(
+        (time, part) for about, time, block in rows if about in same and (part := _part_in(block))
+    )
+
+
+def has_content_of(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
+    """Tell whether a held version of the same item has the same payload."""
+    held = get(db, cid)
+    if held is None or not held.record.is_item or held.record.item_id != version.item_id:
+        return False
+    return body_of(held.record).payload == body_of(version).payload
+
+
+def subject_of(db: sqlite3.Connection, part: Part) -> Cid | None:
+    """Find the version that a stored part is about."""
+    body = held.record.body if part.id and (held := get(db, part.id)) else None
+    return body.about if isinstance(body, Comment) else None
+
+
+def parts_about(db: sqlite3.Connection, item: Cid, versions: tuple[Cid, ...]) -> list[tuple[int, Record]]:
+    """List the rows and records of all parts about some versions, whether they count or not."""
+    rows = db.execute(f"SELECT rowid, subject, block FROM {_PARTS}", (item,))  # noqa: S608
+    return [(row, decoded(block)) for row, about, block in rows if about in versions]
+
+
+def reindex_words(db: sqlite3.Connection, part: Record) -> None:
+    """Have a file indexed again after a part has come or gone. Lost words leave the index at once."""
+    if name_in(part.audience or "") is None and state_of(db, part.item_id).owner not in (None, part.author):
+        return
+    is_lost = not db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (part.id,)).fetchone()
+    rows = db.execute(
+        f"SELECT {COLUMNS}, rowid IN (SELECT doc FROM whole_document) FROM record"  # noqa: S608
+        " WHERE item = ? AND +kind = 'file' AND head",
+        (part.item,),
+    )
+    for *row, is_whole in rows.fetchall():
+        held = held_of_row(tuple(row))
+        if kind_of(held.record) is None:
+            continue
+        if is_lost:
+            db.execute("DELETE FROM recognition WHERE record = ?", (held.rowid,))
+            if is_whole:
+                add_document(db, held.rowid, held.record, public=held.record.audience is None)
+        read_later(db, held.rowid)

@@ -1,0 +1,66 @@
+"""Shapes of the recognition of words in recordings and scans."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.routes import Route
+from pkn_protocol.values import dataclass
+
+OFF, MINE, TEAM = "off", "mine", "team"
+"""The values of the setting `recognise`."""
+MODEL_BYTES = {"tiny": 153_544_121, "base": 292_886_385, "small": 969_477_513}
+"""Size of the download of each model that the setting `speech_model` can name."""
+READERS = "everybody who can read a file also gets its words, and can search them"
+
+
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    """A reason why some files wait. `command` installs what is missing."""
+
+    problem: str
+    command: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class UnrecognisedFile:
+    item: str
+    title: str
+    problem: str
+
+
+@dataclass(frozen=True, slots=True)
+class RecognitionState:
+    """`setting` is `recognise`. `done` of `total` files are through, and `absent` wait for their content.
+
+    `title` names the file in progress, of which `percent` is done if its length is known. `downloaded` counts
+    the model's bytes during a download. `failed` has the latest of `failures` files that lack some words.
+    """
+
+    setting: str
+    done: int = 0
+    total: int = 0
+    absent: int = 0
+    title: str | None = None
+    percent: int | None = None
+    downloaded: int | None = None
+    obstacles: tuple[Obstacle, ...] = ()
+    failures: int = 0
+    failed: tuple[UnrecognisedFile, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CorrectRequest:
+    """Replace the words `wrong` by `right`, in capital and small letters. An empty `right` takes them out."""
+
+    wrong: str
+    right: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Corrected:
+    item: str
+    places: int
+
+
+CORRECT = Route(
+    "POST /v1/items/{item}/corrections", CorrectRequest, Corrected, "Correct a file's recognised words"
+)

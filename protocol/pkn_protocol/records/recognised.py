@@ -1,0 +1,181 @@
+"""Words that a machine recognised in a recording or a scan, as marked comments (SPEC, Recognised words)."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import pairwise
+from operator import attrgetter
+from typing import NamedTuple
+
+from pkn_protocol.amounts import clock
+from pkn_protocol.file_formats import PAGE_BREAK, PDF
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_list
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import TEXT_BYTES, TIME_MOST
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.values import value_class
+
+MARK = "words"
+SPEECH, SCAN = "speech", "scan"
+HEADING = "Words that a program recognised in this file:"
+"""The first paragraph of a part's text, for programs that show it as a comment."""
+PAGE_PLACES = 1000
+"""Positions on one page. In a recording a position is a second."""
+MOST_POSITION = 10_000 * PAGE_PLACES
+PARAGRAPH_BYTES = 3000
+"""Longest paragraph. With all its characters escaped, it still fits into a part."""
+_MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
+_ESCAPED = re.compile(r"\\(.)")
+_CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
+_START, _END = attrgetter("start"), attrgetter("end")
+
+
+class Paragraph(NamedTuple):
+    position: int
+    text: str
+
+
+@value_class
+class Part:
+    """The paragraphs from `start` to before `end`. `id` is that of its record, if it has one."""
+
+    start: int
+    end: int
+    paragraphs: tuple[Paragraph, ...]
+    is_last: bool = False
+    edits: int = 0
+    cleaned: int = 0
+    id: Cid | None = None
+
+    def clipped(self, start: int, end: int) -> Part:
+        within = tuple(one for one in self.paragraphs if start <= one.position < end)
+        is_last = self.is_last and end == self.end
+        return replace(self, start=start, end=end, paragraphs=within, is_last=is_last)
+
+
+@value_class
+class Recognised:
+    """The stretches of parts that count for one file, in order. They do not overlap."""
+
+    parts: tuple[Part, ...] = ()
+
+    @property
+    def paragraphs(self) -> list[Paragraph]:
+        return [paragraph for part in self.parts for paragraph in part.paragraphs]
+
+    @property
+    def end(self) -> int:
+        return self.parts[-1].end if self.parts else 0
+
+    @property
+    def is_complete(self) -> bool:
+        return any(part.is_last for part in self.parts)
+
+    def joined(self, kind: str | None, extracted: str = "") -> str:
+        """Make one text. The words of a scanned page stand behind those `extracted` from that page."""
+        if kind == SPEECH:
+            return "\n\n".join(one.text for one in self.paragraphs)
+        pages = [[text] if (text := page.strip()) else [] for page in extracted.split(PAGE_BREAK)]
+        for position, text in self.paragraphs:
+            number = max(position // PAGE_PLACES, 1)
+            pages += ([] for _ in range(number - len(pages)))
+            pages[number - 1].append(text)
+        return PAGE_BREAK.join("".join(f"{text}\n\n" for text in page) for page in pages).rstrip()
+
+
+NO_WORDS = Recognised()
+
+
+def kind_of(version: Record) -> str | None:
+    """Tell whether a file may hold `SPEECH`, or words in a `SCAN` or picture."""
+    item = version.body
+    media_type = item.payload.type if isinstance(item, Item) and item.payload else ""
+    if version.kind != "file" or media_type == "image/svg+xml":
+        return None
+    if media_type.startswith(("audio/", "video/", "application/ogg")):
+        return SPEECH
+    return SCAN if media_type.startswith(("image/", PDF)) else None
+
+
+def is_part(record: Record) -> bool:
+    """Tell whether a record is a comment with the mark. It is no remark, even if it is malformed."""
+    return isinstance(record.body, Comment) and record.body.mark == MARK
+
+
+def one_line(text: str) -> str:
+    return _CONTROLS.sub(" ", text).strip()
+
+
+def read_part(record: Record) -> Part | None:
+    """Read a marked comment; None if it is malformed."""
+    if not isinstance(body := record.body, Comment) or body.mark != MARK:
+        return None
+    fields, lines = Fields(dict(record.extra)), body.text.split("\n\n")[1:]
+    try:
+        start = fields.integer("start", 0, MOST_POSITION)
+        end = fields.integer("end", start + 1, MOST_POSITION)
+        stated = checked_list(fields.take("at") or [], "at", len(lines), len(lines))
+        positions = [checked_integer(one, "at", start, end - 1) for one in stated]
+        edits, cleaned = (fields.optional_integer(name, 1, TIME_MOST) or 0 for name in ("edits", "cleaned"))
+    except BadField:
+        return None
+    if any(one >= later for one, later in pairwise(positions)):
+        return None
+    texts = (one_line(_ESCAPED.sub(r"\1", line.partition("] ")[2])) for line in lines)
+    paragraphs = tuple(Paragraph(*pair) for pair in zip(positions, texts, strict=True) if pair[1])
+    return Part(start, end, paragraphs, fields.take("last") is True, edits, cleaned, record.id)
+
+
+def write_part(version: Record, part: Part) -> tuple[Comment, dict[str, Value]]:
+    """Make the body and the further fields of one of the `fitting` parts."""
+    text = HEADING + "".join(_line(one, kind_of(version)) for one in part.paragraphs)
+    optional: dict[str, Value] = {
+        "at": [one.position for one in part.paragraphs],
+        "last": part.is_last,
+        "edits": min(part.edits, TIME_MOST),
+        "cleaned": min(part.cleaned, TIME_MOST),
+    }
+    fields = {name: value for name, value in optional.items() if value}
+    return Comment(version.id, text, mark=MARK), {"start": part.start, "end": part.end, **fields}
+
+
+def fitting(part: Part, kind: str | None) -> Iterator[Part]:
+    """Divide a part into as few as fit into comments. A paragraph that is too long by itself is cut."""
+    part = replace(part, paragraphs=tuple(_shortened(one) for one in part.paragraphs if one.text))
+    start, size = part.start, len(HEADING)
+    for paragraph in part.paragraphs:
+        more = len(_line(paragraph, kind).encode())
+        if size + more > TEXT_BYTES:
+            yield part.clipped(start, paragraph.position)
+            start, size = paragraph.position, len(HEADING)
+        size += more
+    yield part.clipped(start, part.end)
+
+
+def counting(parts: Iterable[tuple[int, Part]]) -> Recognised:
+    """Give each position to the best of some parts, each with the time of its record."""
+    ranked = sorted(parts, key=lambda one: (one[1].cleaned, one[1].edits, one[0], one[1].id), reverse=True)
+    taken = list[Part]()
+    for _, part in ranked:
+        first = bisect_right(taken, part.start, key=_END)
+        last = bisect_left(taken, part.end, key=_START)
+        better = taken[first:last]
+        gaps = zip((part.start, *map(_END, better)), (*map(_START, better), part.end), strict=True)
+        taken[first:last] = sorted(
+            (*better, *(part.clipped(*gap) for gap in gaps if gap[0] < gap[1])), key=_START
+        )
+    return Recognised(tuple(taken))
+
+
+def _shortened(paragraph: Paragraph) -> Paragraph:
+    return paragraph._replace(text=paragraph.text.encode()[:PARAGRAPH_BYTES].decode(errors="ignore"))
+
+
+def _line(paragraph: Paragraph, kind: str | None) -> str:
+    position, text = paragraph
+    label = clock(position) if kind == SPEECH else f"p. {position // PAGE_PLACES}"
+    return f"\n\n[{label}] " + _MARKUP.sub(r"\\\g<0>", text)

@@ -1,0 +1,156 @@
+"""Recognition by real tesseract and the tiny Whisper model."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.recognition import RecognitionState
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.recognised import Paragraph, Part
+from pknd.library.publishing.gate import word_drafts
+from pknd.storage.store.records.states import current_version
+from tests.support import settling
+from tests.support.harness import running, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.inside_node import settle as settle_nodes
+from tests.support.page import browser_of
+from tests.support.recognition import hits, picture_of, publish, recording, scan, shown, speech
+from tests.support.released import ReleasedNode
+from tests.support.settling import settle
+from tests.support.sharing import rows
+from tests.support.wiki import CIRCLE, erase, wiki
+
+pytestmark = pytest.mark.slow
+SECONDS = 240
+"""The engines yield to the tests beside them."""
+FILM = ("-f", "lavfi", "-i", "color=size=64x64:rate=1:duration=50", "-map", "0:v")
+
+
+@pytest.fixture(autouse=True)
+def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(settling, "DEADLINE_SECONDS", SECONDS)
+
+
+def synthesise(file: Path, source: str) -> None:
+    subprocess.run(["ffmpeg", "-v", "error", "-f", "lavfi", "-i", source, file], check=True)
+
+
+async def turn_on(person: Inside, files: str = "mine", **settings: str) -> RecognitionState:
+    for key, value in {**settings, "recognise": files}.items():
+        await person.daemon.social.settings.set(key, value)
+    await settle()
+    return await person.daemon.library.recognition.state()
+
+
+@pytest.mark.needs("tesseract")
+async def test_one_member_recognises_the_teams_scans_and_screenshots(tmp_path: Path) -> None:
+    shot = picture_of("Connection refused by the gateway", (900, 200))
+    shot.convert("I").point(lambda grey: grey * 200 + 5000).convert("I;16").save(tmp_path / "error.png")
+    picture_of("", (300, 300)).save(tmp_path / "photo.jpg")
+    (tmp_path / "broken.png").write_bytes((tmp_path / "error.png").read_bytes()[:200])
+    files = [scan(tmp_path / "letter.pdf", "Dear colleagues", "The warranty of the com-\npressor has ended")]
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        files += [tmp_path / name for name in ("error.png", "photo.jpg", "broken.png")]
+        letter, error, photo, broken = [await publish(anna, file, CIRCLE) for file in files]
+        await settle()
+        assert not await hits(anna, "compressor") and (await turn_on(bruno)).total == 0
+        async with browser_of(bruno.daemon) as browser:
+            _, view = await browser.send("/recognition", files="team")
+            assert "everybody who can read a file also gets its words" in view
+            await settle()
+            assert "broken.png</a>: it is damaged" in (await browser.get("/recognition"))[1]
+        state = await bruno.daemon.library.recognition.state()
+        assert (state.done, state.total, [one.item for one in state.failed]) == (4, 4, [broken])
+        assert [(hit.item, hit.page) for hit in await hits(anna, "compressor warranty")] == [(letter, 2)]
+        assert [hit.item for hit in await hits(anna, '"connection refused"')] == [error]
+        assert not (await shown(anna, photo)).recognised
+
+        await erase(anna, "gateway")
+        await turn_on(anna)
+        assert not await hits(anna, "gateway") and await hits(anna, "refused")
+
+
+@pytest.mark.needs("tesseract")
+async def test_work_resumes_behind_the_last_part_and_waits_for_a_missing_language(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as daemon:
+        item = await publish(anna, scan(tmp_path / "book.pdf", "Preface", "Appendix"), "private")
+        held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+        assert held is not None
+        await daemon.library.publisher.commit(
+            word_drafts(held.record, [Part(0, 2000, (Paragraph(1000, "Prior"),))])
+        )
+        assert "only a part" in ((await shown(anna, item)).missing_text or "")
+        [obstacle] = (await turn_on(anna, scan_languages="en, yi")).obstacles
+        assert "language pack yid" in obstacle.problem and obstacle.command
+        assert [one.code for one in await daemon.library.recognition.alerts()] == ["recognition"]
+        await daemon.social.settings.set("recognise", "off")
+        await daemon.social.settings.unset("scan_languages")
+        await daemon.social.settings.set("recognise", "mine")
+    async with anna.running():
+        await settle()
+        detail = await shown(anna, item)
+        assert (detail.document_text or "").split() == ["Prior", "Appendix"] and not detail.missing_text
+
+
+@pytest.mark.needs("speech")
+async def test_a_colleague_finds_a_spoken_word_and_silence_gives_none(tmp_path: Path) -> None:
+    said = {1: "Good morning and welcome to the meeting.", 41: "The elephant is sleeping in the garden."}
+    film = speech(tmp_path / "meeting.mp4", said, *FILM)
+    for name, source in (("hum.ogg", "sine=50:duration=8"), ("mute.mp4", "color=size=64x64:duration=1")):
+        synthesise(tmp_path / name, source)
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        files = (film, tmp_path / "hum.ogg", tmp_path / "mute.mp4", recording(tmp_path))
+        item, *_, damaged = [await publish(anna, file, CIRCLE) for file in files]
+        [obstacle] = (await turn_on(anna, speech_model=str(tmp_path / "nothing"))).obstacles
+        assert "cannot be loaded" in obstacle.problem
+        state = await turn_on(anna, speech_model="tiny")
+        assert (state.done, state.obstacles, [one.item for one in state.failed]) == (4, (), [damaged])
+        [hit] = await hits(bruno, "elephant")
+        assert hit.item == item and 41 - 30 <= (hit.seconds or 0) <= 41
+        assert len(rows(bruno, "SELECT id FROM record WHERE mark = 'words'")) == 1
+
+
+@pytest.mark.needs("tesseract")
+@pytest.mark.needs("release")
+def test_a_member_on_0_5_stays_in_step_and_has_the_words_after_her_upgrade(tmp_path: Path) -> None:
+    anna, old = InsideNode("Anna", tmp_path), ReleasedNode("Olga", tmp_path, "0.5.0")
+
+    def comments(item: str) -> list[str]:
+        return [one["text"] for one in old.pkn("show", item)["comments"]]
+
+    with running(anna), running(old):
+        anna.pkn("team", "new", "aero")
+        old.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+        told = anna.run("config", "set", "recognise", "mine")
+        assert "everybody who can read a file" in told.stdout + told.stderr
+        item = anna.pkn("publish", str(scan(tmp_path / "a.pdf", "The salary is secret")), "--to", "aero")[
+            "item"
+        ]
+        wait_for(
+            "the words as a comment", lambda: "[p. 1] The salary" in "".join(comments(item)), seconds=SECONDS
+        )
+        wait_for("the file by its words", lambda: bool(old.query("salary", "--local")))
+
+        anna.pkn("edit", item, str(scan(tmp_path / "b.pdf", "The redacted pagge")))
+        anna.pkn("history", item, "--drop-old", "--yes")
+        wait_for(
+            "the new words alone",
+            lambda: ["pagge" in one for one in comments(item)] == [True],
+            seconds=SECONDS,
+        )
+        assert anna.pkn("edit", item, "--correct", "pagge", "leaflet")["places"] == 1
+        wait_for("the correction alone", lambda: ["leaflet" in one for one in comments(item)] == [True])
+        peers = anna.inside.daemon.network.sync.peers
+        wait_for("both in step", lambda: [one.in_step.is_set() for one in peers().values()] == [True])
+        settle_nodes()
+        assert "1 of 1 file done" in anna.run("status").stdout
+    with running(olga := InsideNode("Olga", tmp_path)):
+        settle_nodes()
+        detail = olga.pkn("show", item)
+        assert "leaflet" in detail["document_text"] and not detail["comments"]
+        assert [hit["item"] for hit in olga.query("leaflet", "--local")] == [item]
