@@ -148,3 +148,8 @@ def test_the_content_tells_the_type_when_the_suffix_is_wrong() -> None:
         assert media_type(photo("JPEG"), name, whole=True) == "image/jpeg"
     assert media_type(xlsx("seed"), "costs", whole=True) == DOCUMENT_BY_SUFFIX[".xlsx"].media_type
     assert media_type(zipped({"a": "b"}), "things", whole=True) == "application/zip"
+
+
+def test_an_mp3_without_tags_is_a_recording_at_any_sample_rate() -> None:
+    for frame in (b"\xff\xfb\x90\x64", b"\xff\xf3\x38\xc4", b"\xff\xe3\x18\xc4"):
+        assert media_type(frame + bytes(500), "Talk.MP3", whole=True) == "audio/mpeg"

@@ -23,6 +23,8 @@ _SHORT_SIGNATURES = (
     (rb"BM.{4}\0{4}", "image/bmp"),
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
 )
+_MP3_FRAME = re.compile(rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]")
+"""A file without tags begins so. puremagic lacks the low sample rates, which speech often has."""
 _OFFICE_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
 _TEXT_CONTROLS = frozenset(b"\t\n\f\r\x1b")
@@ -107,6 +109,8 @@ def media_type(head: bytes, name: str, *, whole: bool) -> str:
     known = _by_signature(head, name)
     if known in DOCUMENT_BY_TYPE and head.startswith(b"PK"):
         return _zip_type(head)
+    if known == PLAIN_BYTES and suffix_of(name) == ".mp3" and _MP3_FRAME.match(head):
+        return "audio/mpeg"
     if known == PLAIN_BYTES:
         return next((kind for mark, kind in _SHORT_SIGNATURES if re.match(mark, head, re.DOTALL)), known)
     return known
