@@ -45,7 +45,9 @@ def speech(path: Path, sentences: dict[int, str], *more: str) -> Path:
 
 def recording(folder: Path) -> Path:
     """Write a file that passes for a recording, with another content each time."""
-    (file := folder / f"talk{os.urandom(2).hex()}.mp3").write_bytes(b"\xff\xf3" + bytes(99) + os.urandom(9).hex().encode())
+    (file := folder / f"talk{os.urandom(2).hex()}.mp3").write_bytes(
+        b"\xff\xf3" + bytes(99) + os.urandom(9).hex().encode()
+    )
     return file
 
 

@@ -208,3 +208,12 @@ def test_an_old_home_answers_while_it_is_indexed_again(
         anna.pkn("retract", anna.query("quarries")[0]["item"], "--erase", "--yes")
         settle(seconds=120)
         assert not any(map(anna.files_with, traces))
+
+
+@pytest.mark.slow
+def test_a_page_with_an_endless_character_reference_is_found(tmp_path: Path) -> None:
+    (file := tmp_path / "odd.html").write_text(f"<p>Nettles &#{'9' * 5000}; sting.</p>")
+    with running(anna := InsideNode("Anna", tmp_path)):
+        item = anna.pkn("publish", str(file))["item"]
+        settle()
+        assert [hit["item"] for hit in anna.query("sting", "--local")] == [item]

@@ -12,6 +12,7 @@ from importlib.util import find_spec
 
 from pknd.base.memo import Memo, Slot
 from pknd.base.worker import Worker, WorkerFailed
+from pknd.formats.capture.syntax.entities import unescape
 
 UNDRAWN = '<pre class="mermaid">'
 DRAWN = f"drawn-{secrets.token_hex(8)}/"
@@ -49,7 +50,7 @@ class Diagrams:
 
         def replaced(block: re.Match[str]) -> str:
             nonlocal seconds, room
-            source = html.unescape(block[1])
+            source = unescape(block[1])
             slot: Slot[tuple[str, float]] = self._drawn.slot(source)
             drawn = slot.value[0] if slot.value and time.perf_counter() < slot.value[1] else None
             if room <= 0 or (seconds <= 0 and drawn is None):

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import html
 import re
 from itertools import islice
 from typing import NamedTuple
 
 from markupsafe import Markup
+
+from pknd.formats.capture.syntax.entities import unescape
 
 _MOST_HEADINGS = 200
 _LEVELS = 3
@@ -27,9 +28,9 @@ class Heading(NamedTuple):
 def outline(cleaned: str | None) -> list[Heading]:
     """List the headings of the highest levels that a text uses; none unless there are several."""
     found = [
-        (one[1], html.unescape(one[2]), words)
+        (one[1], unescape(one[2]), words)
         for one in islice(_HEADING.finditer(str(cleaned or "")), _MOST_HEADINGS)
-        if (words := html.unescape(_NO_WORDS.sub("", one[3])).strip())
+        if (words := unescape(_NO_WORDS.sub("", one[3])).strip())
     ]
     levels = sorted({level for level, _, _ in found})[:_LEVELS]
     headings = [Heading(levels.index(level), name, words) for level, name, words in found if level in levels]

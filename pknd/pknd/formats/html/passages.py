@@ -17,6 +17,7 @@ from markupsafe import Markup
 from pkn_protocol.records.model import Quote
 from pkn_protocol.text.passages import Passages, Span, squeezed
 from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.entities import unescape
 
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _NAME = re.compile(r"</?([a-zA-Z0-9]*)")
@@ -75,7 +76,7 @@ def highlighted(clean: Markup, quotes: Mapping[str, Quote]) -> Highlighted:
         active = [one for one in active if one[0].end > at]
         # A formula has no room for a mark, and neither has the space between rows.
         if active and (end > at or words == " ") and all(one.name != "math" for one in around):
-            parts[part] = _marked(html.unescape(parts[part]), at, active)
+            parts[part] = _marked(unescape(parts[part]), at, active)
         at = end
     return Highlighted(
         tuple(_with_room(parts, threads, ends)), {name: text.text[slice(*span)] for span, name in found}
@@ -90,7 +91,7 @@ def _walk(parts: list[str], ends: dict[int, int]) -> Iterator[tuple[int, str, tu
         if number % 2 == 0:
             if part and not is_foreign:
                 is_code = any(one.name == "pre" for one in around)
-                yield number, html.unescape(part if is_code else part.replace("\n", _SOFT_BREAK)), around
+                yield number, unescape(part if is_code else part.replace("\n", _SOFT_BREAK)), around
             continue
         name = found[1] if (found := _NAME.match(part)) else ""
         if name not in _INLINE:

@@ -13,6 +13,7 @@ from importlib.resources import files
 import nh3
 from markupsafe import Markup
 
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import anchor, anchor_in
 from pknd.formats.html.diagrams import DRAWN
 
@@ -119,7 +120,7 @@ def _without_web_pictures(rendered: str) -> str:
             is_in_link = not tag[1].startswith("/")
             return tag[0]
         found = _SOURCE_OR_WORDS.findall(tag[0])
-        said = {name.lower(): html.escape(html.unescape(value.strip("\"'"))) for name, value in found}
+        said = {name.lower(): html.escape(unescape(value.strip("\"'"))) for name, value in found}
         if not WEB.match(source := said.get("src", "")):
             return tag[0]
         words = said.get("alt") or source

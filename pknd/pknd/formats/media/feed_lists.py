@@ -6,9 +6,9 @@ and one that recovers loses the address behind the fault. So the file is split a
 
 from __future__ import annotations
 
-import html
 import re
 
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.media.feed_facts import MOST_LISTED_FEEDS, MOST_TAGS, ListedFeed, packed_list
 from pknd.formats.media.feed_texts import ADDRESS_CHARS, one_line, plain
 
@@ -46,4 +46,4 @@ def read_list(data: bytes) -> bytes:
 
 def _attribute(tag: str, name: str) -> str:
     found = re.search(rf"""(?<=[\s"']){name}{_VALUE}""", tag, re.IGNORECASE | re.DOTALL)
-    return "" if found is None else _REFERENCE.sub(lambda one: html.unescape(one[0]), found[2]).strip()
+    return "" if found is None else _REFERENCE.sub(lambda one: unescape(one[0]), found[2]).strip()

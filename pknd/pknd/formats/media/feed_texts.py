@@ -9,6 +9,7 @@ from urllib.parse import quote, urljoin
 
 import nh3
 
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.html_markdown import (
     CONTROLS,
     Element,
@@ -86,7 +87,7 @@ def plain(source: str) -> str:
         is_markup = name in closed or name == "br" or "=" in (tag[2] or "")
         return tag[0] if not is_markup else " " if name in ("br", "p", "div") else ""
 
-    return " ".join(html.unescape(_TAG.sub(replaced, source)).split())
+    return " ".join(unescape(_TAG.sub(replaced, source)).split())
 
 
 def one_line(text: str) -> str:

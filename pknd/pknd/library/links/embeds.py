@@ -11,6 +11,7 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import anchor, anchor_in, section
 from pknd.library.links.resolved import EMBEDDED, Links
 
@@ -64,7 +65,7 @@ class Embeds:
             if (note := self._loaded[item]) is not None:
                 parts += [text.html[at : picture.start()], f'<div id="embedded-note-{len(embedded)}"></div>']
                 at = picture.end()
-                embedded.append(await self._part(note, html.unescape(picture[1]), around))
+                embedded.append(await self._part(note, unescape(picture[1]), around))
         return replace(text, html="".join([*parts, text.html[at:]]), embedded=tuple(embedded))
 
     async def _part(self, note: Text, href: str, around: tuple[tuple[str, str], ...]) -> Text:
@@ -101,10 +102,10 @@ def assembled(text: Text, clean: Callable[[str, Links], str]) -> Markup:
 
 def _without_anchors(markup: str, item: str) -> str:
     """Remove an embedded note's HTML ids, and point its `#` links at the note itself."""
-    markup = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(html.unescape(link[1]))}"', markup)
+    markup = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(unescape(link[1]))}"', markup)
     return _ID.sub(r"\1", markup)
 
 
 def _notes_in(text: Text) -> list[tuple[re.Match[str], str]]:
-    found = ((one, text.links.item(html.unescape(one[1]))) for one in EMBEDDED.finditer(text.html))
+    found = ((one, text.links.item(unescape(one[1]))) for one in EMBEDDED.finditer(text.html))
     return [(one, item) for one, item in found if item and (item == text.item or text.links.is_note(item))]

@@ -13,6 +13,7 @@ from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.links.tables import current_items, is_trashed, targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.storage.store.records.links import linked_ids
@@ -72,7 +73,7 @@ class Links:
     def _link(self, link: re.Match[str]) -> str:
         """Rewrite one HTML link for display. A broken link gets a tooltip that explains the problem."""
         href, rest, words = link.groups()
-        plain = html.unescape(href)
+        plain = unescape(href)
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in words and (target := self._linked.get(address[1])):
                 words = self._quote(target)
@@ -96,9 +97,9 @@ class Links:
 
     def _embedded(self, picture: re.Match[str]) -> str:
         source, words = picture.groups()
-        item = self.item(html.unescape(source))
+        item = self.item(unescape(source))
         target = self._linked.get(item or "")
-        if item is None and source.startswith("[[") and not names_file(html.unescape(source)):
+        if item is None and source.startswith("[[") and not names_file(unescape(source)):
             return f'<a href="{source}">{words}</a>'
         if target is None:
             # A note may embed a part of itself.

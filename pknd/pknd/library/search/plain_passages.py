@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Sequence
-from html import unescape
 from typing import NamedTuple
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 from pknd.library.search.sections import words_around

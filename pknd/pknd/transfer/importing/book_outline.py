@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 import re
 from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence
@@ -11,6 +10,7 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.editing.ranks import Key
 from pknd.storage.store.records.places import FRONT_NAMES
 
@@ -125,5 +125,5 @@ def section_folders(
 
 
 def plain_label(label: str) -> str:
-    words = " ".join(html.unescape(_MARKUP.sub(r"\1", label)).split())
+    words = " ".join(unescape(_MARKUP.sub(r"\1", label)).split())
     return words.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

@@ -104,7 +104,7 @@ def test_a_first_cue_needs_no_number() -> None:
 
 
 def test_a_huge_character_reference_is_left_out() -> None:
-    assert paragraphs(srt(f"K&#246;ln &#{'9' * 5000} Bonn")) == [(0, "Köln Bonn", None)]
+    assert paragraphs(srt(f"K&#246;ln &#{'9' * 5000} Bonn")) == [(0, "Köln \ufffd Bonn", None)]
 
 
 def test_the_last_paragraph_takes_the_rest() -> None:

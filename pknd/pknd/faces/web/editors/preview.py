@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import html
 import mimetypes
 import re
 from collections.abc import Mapping, Sequence
@@ -20,6 +19,7 @@ from pknd.faces.web.common.words import few
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.pages.linked_texts import clean, new_pages, with_embeds
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.diagrams import DRAWN
 from pknd.formats.html.texts import Find
 from pknd.library.links.embeds import Text, assembled
@@ -73,7 +73,7 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
 
 def _of_missing_pictures(markup: str, links: Links, find: Find) -> list[str]:
     """Warn of pictures that the text names, and that are neither attached nor in the collection."""
-    sources = (html.unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(markup)))
+    sources = (unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(markup)))
     missing = (one for one in sources if not one.startswith(DRAWN) and name_in_link(one) and not find(one))
     names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
     return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []

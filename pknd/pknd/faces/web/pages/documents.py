@@ -16,6 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.formatted import Formatted
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.html.outline import contents
@@ -77,7 +78,7 @@ def _with_anchors(markup: str, title: str) -> str:
     down, seen = "<h1>" in markup, list[str]()
 
     def heading(found: re.Match[str]) -> str:
-        words = " ".join(html.unescape(_TAG.sub("", found[2])).split())
+        words = " ".join(unescape(_TAG.sub("", found[2])).split())
         seen.append(name := anchor(words))
         if len(seen) == 1 and words == title:
             return ""

@@ -18,6 +18,7 @@ from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.renderer import Makeshift
 from pknd.formats.html.texts import Find, cleaned
 from pknd.library.links.embeds import Embeds, Text
@@ -95,7 +96,7 @@ def clean(markup: str, links: Links, find: Find | None = None) -> Markup:
 
 def _missing_picture(picture: re.Match[str]) -> str:
     found = _DESCRIPTION.search(picture[1])
-    words = html.escape(html.unescape(found[1])) if found else ""
+    words = html.escape(unescape(found[1])) if found else ""
     return f'<span class="missing-picture">Picture not available{words and ": "}{words}</span>'
 
 
@@ -180,7 +181,7 @@ class CommentLinks:
                 written = Markup(found["wiki"]).striptags()  # noqa: S704 - a part of the paragraph
                 href, words = f"[[{written}]]", written.partition("|")[2] or written
             elif found["id"]:
-                href, words = found["id"], html.unescape(re.sub(r"\\(.)", r"\1", found["words"]))
+                href, words = found["id"], unescape(re.sub(r"\\(.)", r"\1", found["words"]))
             elif found["address"]:
                 href = words = found["address"]
             else:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Generator, Iterator
-from html import unescape
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.syntax.encodings import decode_html
+from pknd.formats.capture.syntax.entities import unescape
 
 MOST_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""

@@ -5,7 +5,6 @@ The renderer still reads these dialects, for personal notes and for pages that w
 
 from __future__ import annotations
 
-import html
 import re
 from collections.abc import Sequence
 from textwrap import dedent, indent
@@ -13,6 +12,7 @@ from textwrap import dedent, indent
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.source_page import SourcePage, bold, destination, fenced, literal
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.extensions import COLONS
 
 _INDENTED = re.compile(
@@ -166,7 +166,7 @@ def _sized(found: re.Match[str]) -> str:
 
 
 def _figure(found: re.Match[str]) -> str:
-    source, words, width, caption = (html.unescape(one or "") for one in found.groups())
+    source, words, width, caption = (unescape(one or "") for one in found.groups())
     title = caption and ' "' + re.sub(r'(["\\])', r"\\\1", caption) + '"'
     return f"\n{_picture(literal(words), destination(source) + title, width)}\n"
 

@@ -22,6 +22,7 @@ from pknd.formats.capture.sites.source_page import (
     literal,
     replace_between,
 )
+from pknd.formats.capture.syntax.entities import unescape
 
 _IMPORT = re.compile(
     r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
@@ -108,7 +109,7 @@ def _value(written: str, imported: Mapping[str, str]) -> str:
     `imported` maps the page's imported names to their paths, for values such as `{logo}`.
     """
     if not written.startswith("{"):
-        return html.unescape(written[1:-1])
+        return unescape(written[1:-1])
     inner = written[1:-1].strip()
     if inner.startswith(("[", "{")) or inner.isdigit():
         return inner

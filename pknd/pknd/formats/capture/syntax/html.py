@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from html import unescape
 
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.transcripts import read_transcript
 
 # Title and first lines stand near the beginning.

@@ -5,7 +5,6 @@ Each link is returned as its author wrote it. Other modules look up the file or 
 
 from __future__ import annotations
 
-import html
 import re
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
@@ -15,6 +14,7 @@ from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Kind, with_line_feeds
 from pknd.formats.capture.syntax.code import CODE, CODE_MARKS, blanked, stretches_of, without_code
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.extensions import DESTINATION
 
 _MOST_CHARS = 1000
@@ -234,4 +234,4 @@ def _plain(target: str) -> str:
     """Undo Markdown and HTML escapes in a link's target, so that `&amp;` becomes `&`, for example."""
     if "\\" in target:
         target = re.sub(r"\\([!-/:-@\[-`{-~])", r"\1", target)
-    return html.unescape(target).strip() if "&" in target else target.strip()
+    return unescape(target).strip() if "&" in target else target.strip()

@@ -6,11 +6,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from html import unescape
 from typing import TypeAlias
 
 from pknd.formats.capture.syntax.blocks import Kind, Stretch
 from pknd.formats.capture.syntax.code import inline_code_of, stretches_of
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.traced import Traced
 
 _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from bisect import bisect_right
 from collections.abc import Iterable
-from html import unescape
 from urllib.parse import unquote
+
+from pknd.formats.capture.syntax.entities import unescape
 
 _ENCODED = re.compile(
     r"&#?\w{1,30};|%[0-7][0-9a-fA-F]|%[c-fC-F][0-9a-fA-F](?:%[89abAB][0-9a-fA-F]){1,3}"

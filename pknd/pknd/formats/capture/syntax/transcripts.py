@@ -10,10 +10,10 @@ import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator
-from html import unescape
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
+from pknd.formats.capture.syntax.entities import unescape
 
 _PARAGRAPH_SECONDS, _MOST_SECONDS = 20, 30
 """A paragraph ends with the first sentence after this time, or else with the first cue after that."""
@@ -33,8 +33,6 @@ _TAG = re.compile(
     r"</?(?:[biucv]|ruby|rt|lang|font|span|\d[\d:.]{4,20})(?:[ .][^<>]{0,200})?>|\{\\[^{}]{0,99}\}"
 )
 _BREAK = re.compile(r"<br ?/?>|\\N")
-_HUGE_REFERENCE = re.compile(r"&#[0-9]{99,}")
-"""`unescape` raises an error for a number with thousands of digits."""
 _NAMED = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
 _NAME_WORDS = 4
 _LEAST_TURNS = 3
@@ -140,7 +138,7 @@ def _spoken_lines(source: str) -> Iterator[Paragraph]:
 
 
 def _unescaped(text: str) -> str:
-    return " ".join(unescape(_HUGE_REFERENCE.sub(" ", text)).split())
+    return " ".join(unescape(text).split())
 
 
 def _with_names(lines: list[Paragraph]) -> Iterator[Paragraph]:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import html
 import re
 from urllib.parse import unquote
 
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.lost_words import lost_words, words_in
 
 _NOT_SHOWN = {
@@ -26,4 +26,4 @@ def lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:
     """List the first words of a source's sentences that are nowhere in pandoc's HTML."""
     prose = " ".join(_PROSE.findall(_NOT_SHOWN[syntax].sub("\n", source + "\n"))).lower()
     # A sentence may stand twice in a source, as a link and as its target.
-    return lost_words(" ".join(dict.fromkeys(words_in(prose))), unquote(html.unescape(output)).lower())
+    return lost_words(" ".join(dict.fromkeys(words_in(prose))), unquote(unescape(output)).lower())

@@ -30,6 +30,7 @@ from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import head_of, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.html_markdown import Element
 
 _SHARE = "you can share each by itself"
@@ -197,7 +198,7 @@ class _Site:
             text = self._entities.body(number, fields)[0]
             return (
                 fields.get("title"),
-                "".join(html.unescape(_TAG.sub("", text)).split()),
+                "".join(unescape(_TAG.sub("", text)).split()),
                 _TARGET.findall(text),
             )
 

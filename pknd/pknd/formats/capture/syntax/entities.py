@@ -1,0 +1,16 @@
+"""Decoding of HTML's character references in texts that others may have written."""
+
+from __future__ import annotations
+
+import html
+import re
+
+_HUGE_NUMBER = re.compile(r"&#[0-9]{99,};?")
+
+
+def unescape(text: str) -> str:
+    """Decode like `html.unescape`, which raises ValueError for a number with thousands of digits."""
+    try:
+        return html.unescape(text)  # noqa: TID251
+    except ValueError:
+        return html.unescape(_HUGE_NUMBER.sub("\ufffd", text))  # noqa: TID251
