@@ -12,6 +12,8 @@ from pkn_protocol.values import dataclass
 K1 = 1.2
 B = 0.75
 _KEPT_BITS = 4
+_USUAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
+"""The stems of a page, and the number of documents whose own mean counts."""
 
 
 @dataclass(frozen=True)
@@ -35,6 +37,11 @@ class Statistics:
         return Statistics(
             rounded(self.documents), float(round(self.mean_length)), tuple(map(rounded, self.frequencies))
         )
+
+
+def believed_mean(documents: int, mean_length: float) -> float:
+    """Correct the mean length of few documents. By an empty home's, each long text of a peer would lose."""
+    return max(mean_length, _USUAL_LENGTH * (1 - documents / _ENOUGH_DOCUMENTS))
 
 
 def rounded(number: int) -> int:

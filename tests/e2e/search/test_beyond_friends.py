@@ -298,3 +298,13 @@ def test_a_release_may_stand_in_any_place(tmp_path, old):
             assert "vinegar" in anna.pkn("show", item)["text"]
             bea.pkn("retract", item, "--yes")
             wait_for("the retraction", lambda: "deleted by its author" in anna.run("show", item).stderr)
+
+
+@slow
+def test_a_newcomer_ranks_a_long_note_on_her_subject_above_a_short_mention(chain):
+    anna, _, bea, _ = chain
+    filler = " ".join(f"step{number}" for number in range(120))
+    publish(bea, f"# Care\n\nDescale the autoclave. {filler}\n\nDry the autoclave, and lock the autoclave.\n")
+    publish(bea, "# Rooms\n\nAutoclave, desk, lamp, sink, shelf.\n")
+
+    assert [hit["title"] for hit in anna.query("autoclave", "--timeout", "30")] == ["Care", "Rooms"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
@@ -52,7 +53,9 @@ def find_ffmpeg() -> str:
     """Return the path of ffmpeg. Raises Missing if speech lacks that or the library."""
     if find_spec("ctranslate2") is None:
         problem = "recordings need pkn's extra for speech; add it in the folder that you installed pkn from"
-        raise Missing(problem, "uv run start.py --speech")
+        # uv leaves this file beside a tool that it has installed.
+        is_tool = Path(sys.prefix, "uv-receipt.toml").exists()
+        raise Missing(problem, "uv run start.py --speech" if is_tool else "pip install '.[speech]'")
     if (program := find_program("ffmpeg")) is None:
         raise Missing("recordings need the program ffmpeg", install_command("ffmpeg"))
     return program

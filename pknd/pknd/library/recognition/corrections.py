@@ -63,7 +63,9 @@ class Corrections:
         places = {part: sum(len(wrong.findall(one.text)) for one in part.paragraphs) for part in words.parts}
         if not (ids := {part.id for part, count in places.items() if count and part.id}):
             raise DomainError(
-                ErrorCode.CONFLICT, "its recognised words lack these", "type them as they stand there"
+                ErrorCode.CONFLICT,
+                "these words were not recognised in it",
+                "type them as its text shows them",
             )
 
         def corrected(paragraph: Paragraph) -> Paragraph:

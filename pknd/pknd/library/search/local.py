@@ -17,7 +17,7 @@ from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
-from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.scoring import Statistics, believed_mean
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
@@ -121,7 +121,7 @@ def _statistics(
         places = [place for place, term in enumerate(query.terms) if term.stems == term.local]
         for place in places:
             found[place] = totals.documents
-    return Statistics(totals.documents, totals.mean_length, tuple(found))
+    return Statistics(totals.documents, believed_mean(totals.documents, totals.mean_length), tuple(found))
 
 
 def search(
