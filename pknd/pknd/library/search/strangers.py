@@ -51,12 +51,11 @@ class LeftOut:
         known = self._frequencies.get((stems, public_only))
         if known is not None:
             return known
-        found = index.documents(stems), index.documents(stems, public_only=True)
-        for public, docs in zip((False, True), found, strict=True):
-            if len(self._frequencies) < _MOST_REMEMBERED:
-                self._frequencies[(stems, public)] = len(docs) - self.count(docs)
-        docs = found[public_only]
-        return len(docs) - self.count(docs)
+        docs = index.documents(stems, public_only=public_only)
+        found = len(docs) - self.count(docs)
+        if len(self._frequencies) < _MOST_REMEMBERED:
+            self._frequencies[(stems, public_only)] = found
+        return found
 
     def count(self, docs: NDArray[np.uint32]) -> int:
         """Count the document numbers in `docs` that are excluded from ranking statistics."""
