@@ -36,7 +36,7 @@ SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
     *("feed", "feed_entry", "feed_twin", "feed_transcript"),
     *("enclosure", "served_feed", "web_page", "former_member", "listed_record"),
-    *("mailbox", "supplied"),
+    *("mailbox", "supplied", "dropped_part"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
 )
 """Tables of the user's setup and drafts, and of the daemon's knowledge, copied unchecked."""
