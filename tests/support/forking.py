@@ -53,8 +53,9 @@ def _run_of(words: list[str]) -> dict[str, Any] | None:
         case _:
             return None
     is_ours = module.partition(".")[0] in ("pknd", "pkn_cli")
-    # The model's libraries start threads as they load.
-    if not is_ours or ".embedding." in module or not (python == _PYTHON or python.startswith(_RELEASES)):
+    # The models' libraries start threads and read the environment as they load.
+    has_model = any(part in module for part in (".embedding.", ".hub.", ".recognition."))
+    if not is_ours or has_model or not (python == _PYTHON or python.startswith(_RELEASES)):
         return None
     return {"python": python, "module": module, "arguments": rest, "network": "/proc/thread-self/ns/net"}
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+import pkn_client
 from tests.life.wiki import draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
@@ -60,9 +61,15 @@ def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
             # Members who are off tend to stay so.
             at = min(team.members, key=lambda one: team.chance.random() + 0.3 * (one.process is None))
             team.start(at)
-            with suppress(NothingToDo):
-                step(team, at)
-                taken[step.__name__] += 1
+            try:
+                with suppress(NothingToDo):
+                    step(team, at)
+                    taken[step.__name__] += 1
+            except pkn_client.Error as failure:
+                # A colleague's erasure or deletion can arrive between the plan of any write and its commit.
+                if not (failure.code == "conflict" and "so nothing was saved" in str(failure)):
+                    raise
+                team.tell(at, f"is overtaken: {failure}")
             if team.step % STEPS_BETWEEN_MEETINGS == 0:
                 meet(team)
         meet(team)

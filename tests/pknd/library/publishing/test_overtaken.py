@@ -24,7 +24,6 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
-from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
 from pknd.library.editing.filing import file_items
 from pknd.library.publishing.gate import Gate
@@ -340,9 +339,9 @@ async def test_a_kill_at_any_step_of_a_move_leaves_the_page_whole(tmp_path: Path
         for name in (DATABASE_NAME, f"{DATABASE_NAME}-wal"):
             shutil.copy(at.ann.folder / name, home.folder)
 
-    def seal(gate: Gate, record: Record, real: Callable[[Gate, Record], Record] = Gate.seal) -> Record:
+    def seal(*arguments, real=Gate.seal):
         kill()
-        return real(gate, record)
+        return real(*arguments)
 
     async def whole(person: Member) -> list[tuple[str, str]]:
         items, shown = person.daemon.library.items, await seen(person.daemon, at.item)
