@@ -2,7 +2,7 @@
 
 `PKN_BENCH_RECOGNITION` names a folder with `speech/` (recordings) and `scans/` (PDFs of pictures).
 One member recognises, and a colleague without engines searches. Bare tesseract gets the pages from
-pdftoppm. Bare Whisper is pkn's converted model in this process, with fixed windows and no filter for silence.
+pdftoppm. Bare Whisper is pkn's converted model in this process, without a filter for silence or repetition.
 """
 
 from __future__ import annotations
@@ -130,10 +130,12 @@ def _bare_whisper(file: Path) -> str:
 
     model = Model(Download("system").folder_of(PUBLISHED["base"]))
     samples = np.frombuffer(_output("ffmpeg", "-i", file, "-f", "f32le", "-"), np.float32)
-    return " ".join(
-        model.heard(samples[at : at + 480_000])[0].decode(errors="replace")
-        for at in range(0, len(samples), 480_000)
-    )
+    sentences = list[bytes]()
+    while len(samples):
+        heard = model.heard(samples[:480_000])
+        sentences += heard.sentences
+        samples = samples[heard.done :]
+    return b" ".join(sentences).decode(errors="replace")
 
 
 def _output(*command: str | Path) -> bytes:

@@ -62,7 +62,7 @@ def convert(config: Mapping[str, Any], tokens: Mapping[int, str], weights: Path,
         "decoder.embed_tokens.weight"
     )
 
-    # Older tokenizers leave out the tokens of times, which are never asked for.
+    # Older tokenizers leave out the tokens of times.
     vocabulary = [tokens.get(number, f"<|{number}|>") for number in range(config["vocab_size"])]
     spec.register_vocabulary(vocabulary)
     spec.config.suppress_ids = config.get("suppress_tokens") or []

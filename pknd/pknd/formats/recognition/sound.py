@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import numpy as np
 
@@ -13,8 +13,8 @@ from pknd.formats.recognition.programs import FileFailed, Runner
 RATE = 16_000
 """Samples a second, of 16 bits each."""
 WINDOW_SECONDS = 30
-_EARLIEST_CUT = 25
-_QUIET_SAMPLES = RATE // 5
+COUNT_BYTES = 4
+"""Whisper's reply begins with the count of the samples that it is done with."""
 _CHUNK_BYTES = 256 * 1024
 _MOST_INDEX_BYTES = 64 * 1024 * 1024
 _FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
@@ -24,9 +24,9 @@ _OFFSET_TYPES = {b"stco": ">u4", b"co64": ">u8"}
 
 
 def windows(
-    runner: Runner, ffmpeg: str, read: Read, size: int, start: int
+    runner: Runner, ffmpeg: str, read: Read, size: int, start: int, hear: Callable[[bytes], bytes]
 ) -> Iterator[tuple[int, int, bytes]]:
-    """Yield the first second, the end and the samples of each window from the second `start` on."""
+    """Yield the first second, the end and the words of each window from the second `start` on."""
     source = ("-protocol_whitelist", "pipe", "-format_whitelist", _FORMATS, "-threads", "1", "-i", "pipe:0")
     # ffmpeg takes this moment of silence if a film has no sound, and would fail otherwise.
     spare = ("-f", "lavfi", "-t", "0.1", "-i", f"anullsrc=r={RATE}:cl=mono")
@@ -38,21 +38,10 @@ def windows(
         [ffmpeg, "-nostdin", "-v", "quiet", *source, *spare, *target], _in_order(read, size)
     ) as output:
         while len(samples := samples + output.read(whole - len(samples))) >= 2:
-            count = _quietest(samples) if len(samples) == whole else len(samples) // 2
-            yield at // RATE, max((at + count) // RATE, at // RATE + 1), samples[: 2 * count]
+            reply = hear(samples[: len(samples) // 2 * 2])
+            count = max(min(int.from_bytes(reply[:COUNT_BYTES], "big"), len(samples) // 2), RATE)
+            yield at // RATE, (at + count) // RATE, reply[COUNT_BYTES:]
             samples, at = samples[2 * count :], at + count
-
-
-def _quietest(samples: bytes) -> int:
-    """Find the sample near a window's end at which a cut most likely divides no word."""
-    last = (
-        np.frombuffer(samples, "<i2")[_EARLIEST_CUT * RATE :].astype(np.float32).reshape(-1, _QUIET_SAMPLES)
-    )
-    return (
-        _EARLIEST_CUT * RATE
-        + int(np.square(last).sum(axis=1).argmin()) * _QUIET_SAMPLES
-        + _QUIET_SAMPLES // 2
-    )
 
 
 def _in_order(read: Read, size: int) -> Iterator[bytes]:

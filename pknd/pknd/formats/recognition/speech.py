@@ -77,16 +77,20 @@ class Whisper:
 
     def steps(self, read: Read, size: int, start: int, duration_ms: int | None) -> Iterator[Step]:
         """Recognise a file from a second on. Raises FileFailed or ModelError."""
-        for first, end, samples in windows(self._runner, self._ffmpeg, read, size, start):
+        for first, end, words in windows(self._runner, self._ffmpeg, read, size, start, self._hear):
             if first >= _MOST_SECONDS:
                 raise FileFailed(f"pkn recognises only its first {_MOST_SECONDS // 3600} hours")
-            try:
-                text = self.worker.ask(samples, raise_failure).decode(errors="replace")
-            except WorkerFailed as error:
-                # A model that has worked before must not hold up the other files.
-                failure = FileFailed if self._has_worked else ModelError
-                raise failure(f"the model's process failed ({error})") from error
-            self._has_worked = True
+            text = words.decode(errors="replace")
             yield Step(
                 [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
             )
+
+    def _hear(self, samples: bytes) -> bytes:
+        try:
+            reply = self.worker.ask(samples, raise_failure)
+        except WorkerFailed as error:
+            # A model that has worked before must not hold up the other files.
+            failure = FileFailed if self._has_worked else ModelError
+            raise failure(f"the model's process failed ({error})") from error
+        self._has_worked = True
+        return reply

@@ -1,6 +1,6 @@
 """The confined process that runs Whisper. Its argument is a folder with a model as Hugging Face has it.
 
-A request is up to 30 seconds of samples. The reply is their words, and empty if nobody speaks.
+A request is up to 30 seconds of samples. The reply is the count of those that are done with, and their words.
 """
 
 from __future__ import annotations
@@ -10,7 +10,9 @@ import os
 import sys
 import tempfile
 import zlib
+from itertools import groupby
 from pathlib import Path
+from typing import Any, NamedTuple
 
 import ctranslate2
 import numpy as np
@@ -21,15 +23,23 @@ from pknd.formats.hub.download import CONFIG, FAILED, TOKENIZER, WEIGHTS
 from pknd.formats.hub.tensors import Floats
 from pknd.formats.recognition.conversion import convert, vocabulary_of
 from pknd.formats.recognition.programs import NICENESS
-from pknd.formats.recognition.sound import RATE, WINDOW_SECONDS
+from pknd.formats.recognition.sound import COUNT_BYTES, RATE, WINDOW_SECONDS
 
 _MEMORY_BYTES = 6 * 1024**3
 """Address space, which also suffices for a large model."""
 _FRAME, _HOP = 400, 160
 _SILENT = 1e-3
 """Sound that never exceeds this share of the full scale is not given to the model."""
-_MOST_NO_SPEECH, _MOST_COMPRESSION = 0.6, 2.4
+_MOST_NO_SPEECH, _LEAST_LIKELIHOOD, _MOST_COMPRESSION = 0.6, -1.0, 2.4
 """In silence and hum Whisper invents words, or repeats them. These limits are those of its makers."""
+_MOST_INVENTED_BYTES = 60
+"""Whisper can be sure of a short invention, such as "Thanks for watching!"."""
+_AGAINST_LOOPS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
+"""For a second try. In the first they would change what a speaker really says twice."""
+_TICK = RATE // 50
+"""Samples between two tokens of times."""
+_LEAST_DONE = 3 * RATE
+"""Bounds how often a moment is heard."""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
 _BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
     chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
@@ -37,34 +47,73 @@ _BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
 """The tokenizer writes each byte as a printable character."""
 
 
+class Heard(NamedTuple):
+    """The sentences of a window's first `done` samples, and the model's opinion of them."""
+
+    sentences: list[bytes]
+    done: int
+    no_speech: float
+    likelihood: float
+
+
 class Model:
     def __init__(self, folder: Path) -> None:
         config = json.loads((folder / CONFIG).read_bytes())
+        tokens = vocabulary_of(folder / TOKENIZER)
+        self._first_time = 1 + next(number for number, one in tokens.items() if one == "<|notimestamps|>")
         # This takes two seconds, and leaves no second copy of the model to keep up to date.
         with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:
-            convert(config, vocabulary_of(folder / TOKENIZER), folder / WEIGHTS, converted)
+            convert(config, tokens, folder / WEIGHTS, converted)
             self._whisper = ctranslate2.models.Whisper(converted, compute_type="auto", intra_threads=1)
         self._filters = _mel_filters(config["num_mel_bins"])
 
     def answer(self, request: bytes) -> bytes:
         samples = np.frombuffer(request, "<i2").astype(np.float32) / np.float32(32768)
         if np.abs(samples).max() <= _SILENT:
-            return b""
-        text, no_speech = self.heard(samples)
-        is_invented = no_speech > _MOST_NO_SPEECH or len(text) > _MOST_COMPRESSION * len(zlib.compress(text))
-        return b"" if is_invented else text
+            return len(samples).to_bytes(COUNT_BYTES, "big")
+        heard = self.heard(samples)
+        sentences = (one for one, _ in groupby(heard.sentences) if not _is_repetition(one))
+        text = b" ".join(sentences)
+        is_doubtful = heard.likelihood < _LEAST_LIKELIHOOD or len(text) <= _MOST_INVENTED_BYTES
+        is_invented = (heard.no_speech > _MOST_NO_SPEECH and is_doubtful) or _is_repetition(text)
+        return heard.done.to_bytes(COUNT_BYTES, "big") + (b"" if is_invented else text)
 
-    def heard(self, samples: Floats) -> tuple[bytes, float]:
-        """Return the model's text, and the probability that nobody speaks."""
+    def heard(self, samples: Floats) -> Heard:
+        """Let the model time its sentences. Without times, it often stops after the first of them."""
         whisper = self._whisper
         encoded = whisper.encode(ctranslate2.StorageView.from_array(self._features(samples)))
         task = (
             [whisper.detect_language(encoded)[0][0][0], "<|transcribe|>"] if whisper.is_multilingual else []
         )
-        prompt = ["<|startoftranscript|>", *task, "<|notimestamps|>"]
-        [result] = whisper.generate(encoded, [prompt], beam_size=1, return_no_speech_prob=True)
-        tokens = (token for token in result.sequences[0] if not token.startswith("<|"))
-        return bytes(_BYTE_OF[char] for token in tokens for char in token).strip(), result.no_speech_prob
+        for options in ({}, _AGAINST_LOOPS):
+            [result] = whisper.generate(
+                encoded,
+                [["<|startoftranscript|>", *task]],
+                beam_size=1,
+                return_scores=True,
+                return_no_speech_prob=True,
+                **options,
+            )
+            heard = self._read(result, len(samples))
+            if heard.no_speech > _MOST_NO_SPEECH or not _is_repetition(b" ".join(heard.sentences)):
+                break
+        return heard
+
+    def _read(self, result: Any, count: int) -> Heard:
+        ticks = [number - self._first_time for number in result.sequences_ids[0]]
+        tokens = result.sequences[0]
+        # Two times in a row begin a sentence. If none ends it, the next window begins with that sentence.
+        times = [at for at, tick in enumerate(ticks) if tick >= 0]
+        if len(times) > 2 and times[-1] == times[-2] + 1:
+            begin = ticks[times[-2]] * _TICK
+            if _LEAST_DONE <= begin <= count - RATE:
+                tokens, count = tokens[: times[-1]], begin
+        sentences = [
+            bytes(_BYTE_OF[char] for token in group for char in token).strip()
+            for is_special, group in groupby(tokens, lambda token: token.startswith("<|"))
+            if not is_special
+        ]
+        return Heard(sentences, count, result.no_speech_prob, result.scores[0])
 
     def _features(self, samples: Floats) -> Floats:
         """Compute the logarithmic mel spectrogram that the model was trained on."""
@@ -73,6 +122,10 @@ class Model:
         power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME + 1)[:-1].astype(np.float32))) ** 2
         levels = np.log10(np.maximum(self._filters @ power.T, 1e-10))
         return np.ascontiguousarray([(np.maximum(levels, levels.max() - 8) + 4) / 4], np.float32)
+
+
+def _is_repetition(text: bytes) -> bool:
+    return len(text) > _MOST_COMPRESSION * len(zlib.compress(text))
 
 
 def _mel_filters(count: int) -> Floats:
