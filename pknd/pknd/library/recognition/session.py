@@ -123,7 +123,12 @@ class Session:
                 self._postpone(held.rowid, _FILE_PAUSE_SECONDS)
                 return
             if error.code == ErrorCode.NO_ROOM:
-                raise
+                self.obstacles[kind] = Obstacle(error.message)
+                self._postpone(kind, _FILE_PAUSE_SECONDS)
+                return
+            # A role can change back, and a removal be finished. Until then the queue passes over the file.
+            if not await self._store.read(partial(queue.is_in_scope, held=held, scope=self._scope())):
+                return
             problem = error.message
         except Exception as error:  # A bug must not stop the queue at this file.
             log.failure("recognition.failed", error)

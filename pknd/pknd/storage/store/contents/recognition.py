@@ -72,6 +72,11 @@ def next_file(
     return None if row is None else get_row(db, row[0])
 
 
+def is_in_scope(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
+    query = f"SELECT 1 FROM record WHERE id = :id AND {_IN_SCOPE}"  # noqa: S608
+    return db.execute(query, {**scope.values, "id": held.record.id}).fetchone() is not None
+
+
 def note_outcome(db: sqlite3.Connection, held: Held, problem: str | None) -> None:
     db.execute(
         "UPDATE recognition SET is_done = 1, problem = ?"
