@@ -117,22 +117,25 @@ async def test_a_colleague_finds_a_spoken_word_and_silence_gives_none(tmp_path: 
 
 @pytest.mark.needs("speech")
 async def test_no_sentence_is_lost_where_a_talk_is_cut_into_windows(tmp_path: Path) -> None:
-    sentences = {
-        "window": "Please close the window before you leave the office because it may rain during the night.",
-        "mountain": "Last summer we walked up a high mountain and slept in a small house near the top.",
-        "doctor": "My brother went to the doctor on Monday and was told to rest for the whole week.",
-        "kitchen": "There is fresh bread in the kitchen for everybody who has not had breakfast yet.",
-        "river": "After three days of heavy snow the river was so cold that nobody wanted to swim.",
-        "teacher": "Our new teacher comes from the north and likes to tell long stories about her family.",
-        "machine": "This old machine makes a lot of noise but it still works better than the others.",
-    }
-    said = {7 * number + 1: sentence for number, sentence in enumerate(sentences.values())}
+    sentences = (
+        "Please close the window before you leave the office because it may rain during the night.",
+        "Last summer we walked up a high mountain and slept in a small house near the top.",
+        "My brother went to the doctor on Monday and was told to rest for the whole week.",
+        "There is fresh bread in the kitchen for everybody who has not had breakfast yet.",
+        "After three days of heavy snow the river was so cold that nobody wanted to swim.",
+        "Our new teacher comes from the north and likes to tell long stories about her family.",
+        "This old machine makes a lot of noise but it still works better than the others.",
+    )
+    said = {7 * number + 1: sentence for number, sentence in enumerate(sentences)}
     anna = Inside("Anna", tmp_path)
     async with anna.running():
         item = await publish(anna, speech(tmp_path / "talk.ogg", said), "private")
         await turn_on(anna, speech_model="tiny")
         heard = " ".join(one.text for one in (await shown(anna, item)).spoken).lower()
-        assert [one for one in sentences if one not in heard] == []
+        for sentence in sentences:
+            # The tiny model mishears a word here and there.
+            words = [word for word in sentence.lower().rstrip(".").split() if len(word) > 4]
+            assert sum(word in heard for word in words) >= len(words) / 2, heard
 
 
 @pytest.mark.needs("tesseract")
