@@ -129,7 +129,9 @@ def _bare_whisper(file: Path) -> str:
     from pknd.formats.recognition.whisper import Model
 
     model = Model(Download("system").folder_of(PUBLISHED["base"]))
-    samples = np.frombuffer(_output("ffmpeg", "-i", file, "-f", "f32le", "-"), np.float32)
+    # The same 16 bits as in pkn. On noisy speech the least difference moves all later windows.
+    sound = np.frombuffer(_output("ffmpeg", "-i", file, "-f", "s16le", "-"), "<i2")
+    samples = sound.astype(np.float32) / np.float32(32768)
     sentences = list[bytes]()
     while len(samples):
         heard = model.heard(samples[:480_000])
