@@ -124,17 +124,15 @@ def _bare_tesseract(scans: Sequence[Path], folder: Path) -> str:
 
 
 def _bare_whisper(file: Path) -> str:
-    import numpy as np
-
-    from pknd.formats.recognition.whisper import Model
+    from pknd.formats.recognition.sound import RATE, WINDOW_SECONDS
+    from pknd.formats.recognition.whisper import Model, samples_of
 
     model = Model(Download("system").folder_of(PUBLISHED["base"]))
     # The same 16 bits as in pkn. On noisy speech the least difference moves all later windows.
-    sound = np.frombuffer(_output("ffmpeg", "-i", file, "-f", "s16le", "-"), "<i2")
-    samples = sound.astype(np.float32) / np.float32(32768)
+    samples = samples_of(_output("ffmpeg", "-i", file, "-f", "s16le", "-"))
     sentences = list[bytes]()
     while len(samples):
-        heard = model.heard(samples[:480_000])
+        heard = model.heard(samples[: RATE * WINDOW_SECONDS])
         sentences += heard.sentences
         samples = samples[heard.done :]
     return b" ".join(sentences).decode(errors="replace")

@@ -68,7 +68,7 @@ class Model:
         self._filters = _mel_filters(config["num_mel_bins"])
 
     def answer(self, request: bytes) -> bytes:
-        samples = np.frombuffer(request, "<i2").astype(np.float32) / np.float32(32768)
+        samples = samples_of(request)
         if np.abs(samples).max() <= _SILENT:
             return len(samples).to_bytes(COUNT_BYTES, "big")
         heard = self.heard(samples)
@@ -122,6 +122,11 @@ class Model:
         power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME + 1)[:-1].astype(np.float32))) ** 2
         levels = np.log10(np.maximum(self._filters @ power.T, 1e-10))
         return np.ascontiguousarray([(np.maximum(levels, levels.max() - 8) + 4) / 4], np.float32)
+
+
+def samples_of(sound: bytes) -> Floats:
+    """Scale samples of 16 bits to the model's range, from -1 to 1."""
+    return np.frombuffer(sound, "<i2").astype(np.float32) / np.float32(32768)
 
 
 def _is_repetition(text: bytes) -> bool:
