@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
 from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
 from pknd.formats.media.reader import Read
 from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
@@ -46,7 +46,6 @@ _MOST_SECONDS = 12 * 3600
 _WINDOW_SECONDS = 900.0
 """Time for one window. It needs a few seconds, but all other programs come first."""
 _IDLE_SECONDS = 60.0
-_ENVIRONMENT = dict.fromkeys(("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "VECLIB_MAXIMUM_THREADS"), "1")
 
 
 def find_ffmpeg() -> str:
@@ -72,7 +71,7 @@ class Whisper:
             str(folder),
             seconds=_WINDOW_SECONDS,
             idle_seconds=_IDLE_SECONDS,
-            environment=_ENVIRONMENT,
+            environment=ONE_THREAD,
         )
 
     def steps(self, read: Read, size: int, start: int, duration_ms: int | None) -> Iterator[Step]:
