@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import string
 from pathlib import Path
 
@@ -66,6 +67,23 @@ def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
         query = ("Gewächshaus", "--local", "--limit", "20")
         settle(_REST_SECONDS)
         assert len(anna.titles(*query)) == len(bruno.titles(*query)) == 11
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+def test_the_reasons_for_missing_text_outlast_an_upgrade(tmp_path: Path) -> None:
+    def told(node: InsideNode | ReleasedNode) -> tuple[list[str], list[str]]:
+        alerts = re.findall(r"missing-text +(.*)", node.run("doctor").stdout)
+        return sorted(alerts), [node.pkn("show", item)["missing_text"] for item in items]
+
+    files = {"scan.pdf": pdf(""), "cut.docx": docx("Jam")[:99]}
+    with running(old := ReleasedNode("Anna", tmp_path, "0.5.0")):
+        for name, data in files.items():
+            (tmp_path / name).write_bytes(data)
+        items = [old.pkn("publish", str(tmp_path / name))["item"] for name in files]
+        before = told(old)
+    with running(anna := InsideNode("Anna", tmp_path)):
+        assert told(anna) == before and len(before[0]) == len(files)
 
 
 @pytest.mark.long

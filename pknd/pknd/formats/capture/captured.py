@@ -10,6 +10,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.missing_text import Problem, missing_text
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
 # first 4 MiB are enough to fill it.
@@ -59,12 +60,15 @@ class Captured:
     audience_reason: str = ""  # Explains `audience` to the user.
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None  # A circle or person named as audience. It is private until they are found.
-    missing_text: str | None = None
-    """Message that tells the user why a document's text could not be extracted, or only in part."""
+    problem: Problem | None = None  # Why a document's text could not be extracted, or only in part.
     hidden_links: tuple[str, ...] = ()
     """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
     omissions: tuple[tuple[OmissionKind, str], ...] = ()
     """Losses for the import's final report, as (kind, name of the lost thing). "" means the file's name."""
+
+    @property
+    def missing_text(self) -> str | None:
+        return missing_text(self.problem, in_part=bool(self.text))
 
 
 def first_line(text: str, *, strip: str = "") -> str:

@@ -7,8 +7,8 @@ import struct
 from dataclasses import asdict
 from enum import StrEnum
 
-from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
 from pkn_protocol.values import value_class
+from pknd.formats.missing_text import Problem
 
 PICTURE_TYPES = {
     ".png": "image/png",
@@ -22,20 +22,6 @@ PICTURE_TYPES = {
 """The pictures in documents that browsers show."""
 SIDES = struct.Struct(">II")
 """The width and the height before a picture's pixels."""
-
-
-class Problem(StrEnum):
-    """Reason why the text of a document is missing, wholly or in part."""
-
-    SCAN = "it has only pictures, as a scan does"
-    SCANNED_PAGES = "some pages are only pictures, as in a scan"
-    EMPTY = "it has no text"
-    ENCRYPTED = "it is encrypted"
-    DAMAGED = "it is damaged"
-    TOO_LARGE = "it exceeds the limits of size or time for reading"
-    BUSY = "the machine was too busy to read it in time"
-    FORMAT = "pkn has no reader for its format"
-    READER = "the reader failed on it"
 
 
 class Hidden(StrEnum):
@@ -88,17 +74,6 @@ class Facts:
             f"the file still holds {', '.join(self.hidden)}; pkn leaves that out of pages and search,"
             " but each reader can save the file and see it",
         )
-
-    @property
-    def missing_text(self) -> str | None:
-        """Tell the user what is missing, and why."""
-        missing = PART_OF_TEXT if self.text else NO_TEXT
-        return None if self.problem is None else f"{missing}: {self.problem}"
-
-
-def is_scan(missing_text: str | None) -> bool:
-    """Tell whether a document lacks only the words of its scanned pages."""
-    return (missing_text or "").endswith((Problem.SCAN, Problem.SCANNED_PAGES))
 
 
 def packed(facts: Facts) -> bytes:

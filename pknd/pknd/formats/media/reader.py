@@ -10,8 +10,9 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
 from pknd.base.worker import Pipes, Worker, WorkerFailed
-from pknd.formats.media.facts import SIDES, Facts, Problem, unpacked
+from pknd.formats.media.facts import SIDES, Facts, unpacked
 from pknd.formats.media.process import BYTES, FAILED, MOST_READ_BYTES, PART, READ, SECONDS
+from pknd.formats.missing_text import Problem
 
 Read = Callable[[int, int], bytes]
 """Reads so many bytes from a place on, fewer at the end."""

@@ -13,12 +13,11 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
 from pknd.formats.capture.syntax.transcripts import spoken_excerpt
-from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.missing_text import Problem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
 
 _READ_BYTES = 8192
-_NO_TEXT = Facts(problem=Problem.EMPTY).missing_text
 
 
 def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
@@ -30,6 +29,6 @@ def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
         return ""
     if (kind := document_of(held.record)) is not None and kind.suffixes[0] in LAID_OUT:
         found = document_text(db, held.rowid, most=_READ_BYTES)
-        if found is not None and (found.text or found.problem == _NO_TEXT):
+        if found is not None and (found.text or found.problem is Problem.EMPTY):
             return clipped(excerpt_of(found.text, item.title), limits.EXCERPT_BYTES)
     return spoken_excerpt(item.excerpt, item.payload.type) if item.payload else item.excerpt

@@ -15,8 +15,9 @@ from pkn_system import system
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.traces.changes import Read, reader_of
-from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, is_medium
+from pknd.formats.missing_text import Problem
 from pknd.storage.store.index.document_texts import DocumentText, put_text, read_later
 from pknd.storage.store.records.recognised import recognised_in
 
@@ -49,7 +50,7 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
         dated=facts.dated if captured.dated is None else captured.dated,
         duration_ms=facts.duration_ms,
         text=facts.text or None,
-        missing_text=facts.missing_text,
+        problem=facts.problem,
         warnings=tuple(dict.fromkeys((*captured.warnings, *facts.warnings))),
     )
 
@@ -62,8 +63,8 @@ def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Capt
     if document_of(record) is None:
         return
     has_file = captured.data is not None or captured.path is not None
-    if has_file and captured.media_type != "text/plain" and (captured.text or captured.missing_text):
-        put_text(db, rowid, DocumentText(captured.text or "", captured.missing_text))
+    if has_file and captured.media_type != "text/plain" and (captured.text or captured.problem):
+        put_text(db, rowid, DocumentText(captured.text or "", captured.problem))
         if recognised_in(db, record).parts:
             read_later(db, rowid)
     else:

@@ -19,8 +19,9 @@ from pkn_protocol.records.recognised import SPEECH, kind_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
-from pknd.formats.media.facts import PICTURE_TYPES, Facts, Problem, is_scan
+from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.media.reader import MediaReader, Read, is_medium
+from pknd.formats.missing_text import SCANS, Problem, missing_text
 from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -100,7 +101,7 @@ class Media:
         # It is an earlier version, or the background reader has not reached it.
         def read(payload: Payload, part: Read) -> DocumentText:
             facts = self.reader.document(kind, part, payload.size)
-            return DocumentText(facts.text, facts.missing_text)
+            return DocumentText(facts.text, facts.problem)
 
         # None if the document is not downloaded.
         return await self._read_now(held, read)
@@ -108,29 +109,29 @@ class Media:
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
         """Add a file's extracted text and recognised words to the details shown for an item."""
         found = await self.document(held)
+        text, missing = (found.text, found.missing_text) if found else ("", None)
         # A transcript is better than recognised words. An episode's page shows those of its recording.
         if not detail.spoken and (kind_of(held.record) or detail.recordings):
             file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
-            detail, found = await self._store.read(lambda db: _with_words(db, detail, found, file))
-        if found is None:
-            return detail
+            detail, joined = await self._store.read(lambda db: _with_words(db, detail, found, file))
+            text, missing = joined or (text, missing)
         return replace(
             detail,
-            document_text=found.text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
-            document_cut=len(found.text) > SHOWN_CHARS,
-            missing_text=found.problem,
+            document_text=text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
+            document_cut=len(text) > SHOWN_CHARS,
+            missing_text=missing,
         )
 
     async def alerts(self, me: AuthorId) -> list[Alert]:
         """Report the user's documents whose text could not be extracted, grouped by reason."""
 
         def work(db: sqlite3.Connection) -> list[Alert]:
-            rows: dict[str, list[int]] = {}
-            for row, problem in problems_of(db, me):
-                held = get_row(db, row) if is_scan(problem) else None
+            rows: dict[str | None, list[int]] = {}
+            for row, problem, has_text in problems_of(db, me):
+                held = get_row(db, row) if problem in SCANS else None
                 if held is None or not recognised_in(db, held.record).is_complete:
-                    rows.setdefault(problem, []).append(row)
-            return [Alert("missing-text", f"{_named(db, some)}: {problem}") for problem, some in rows.items()]
+                    rows.setdefault(missing_text(problem, in_part=has_text), []).append(row)
+            return [Alert("missing-text", f"{_named(db, some)}: {said}") for said, some in rows.items()]
 
         return await self._store.read(work)
 
@@ -182,15 +183,19 @@ class Media:
 
 def _with_words(
     db: sqlite3.Connection, detail: ItemDetail, extracted: DocumentText | None, file: Cid
-) -> tuple[ItemDetail, DocumentText | None]:
-    """Add the recognised words of a file to the details and the text of an item that shows it."""
+) -> tuple[ItemDetail, tuple[str, str | None] | None]:
+    """Add the recognised words of a file to the details of an item that shows it.
+
+    For the file itself, also return its text with those words, and what that still lacks.
+    """
     if (held := get(db, file)) is None or not (words := recognised_in(db, held.record)).parts:
-        return detail, extracted
-    kind, (text, problem) = kind_of(held.record), extracted or ("", None)
-    if problem is None or is_scan(problem):
-        problem = None if words.is_complete else _PARTLY_RECOGNISED
+        return detail, None
+    kind, found = kind_of(held.record), extracted or DocumentText("")
+    missing = found.missing_text
+    if found.problem is None or found.problem in SCANS:
+        missing = None if words.is_complete else _PARTLY_RECOGNISED
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
-    joined = DocumentText(words.joined(kind, text), problem) if detail.kind == "file" else None
+    joined = (words.joined(kind, found.text), missing) if detail.kind == "file" else None
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken), joined
 
 

@@ -10,7 +10,7 @@ from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured
 from pknd.formats.capture.fields.language import language_note
 from pknd.formats.capture.syntax.comments import comment_spans
 from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.formats.media.facts import is_scan
+from pknd.formats.missing_text import SCANS
 from pknd.library.publishing.analysis import Analysed, Wording
 
 _MOST_BYTES_A_CODE_POINT = 4
@@ -28,7 +28,7 @@ def notes_on(captured: Captured) -> tuple[str, ...]:
     """List the warnings to show the user about parsed content, such as too many tags. Blocking."""
     notes = list(captured.warnings)
     if captured.missing_text is not None:
-        hint = "; the setting recognise can make them findable" if is_scan(captured.missing_text) else ""
+        hint = "; the setting recognise can make them findable" if captured.problem in SCANS else ""
         notes.append(captured.missing_text + hint)
     if (note := language_note(captured.lang)) is not None:
         notes.append(note)

@@ -19,8 +19,8 @@ from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.threads import background_threads
-from pknd.formats.media.facts import Problem
 from pknd.formats.media.reader import MediaReader
+from pknd.formats.missing_text import Problem
 from pknd.library.contents.parts import part_reader
 from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
 from pknd.storage.environment import Environment
@@ -149,7 +149,7 @@ class TextReader:
             return replace(one, extracted=one.kept)
         if one.kept and facts.problem and len(facts.text) < len(one.kept.text):
             return replace(one, extracted=one.kept)
-        return replace(one, extracted=DocumentText(facts.text, facts.missing_text))
+        return replace(one, extracted=DocumentText(facts.text, facts.problem))
 
     def _write(
         self, comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection

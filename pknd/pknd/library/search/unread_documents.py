@@ -27,7 +27,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.marks import markup_reader
-from pknd.formats.media.facts import is_scan
+from pknd.formats.missing_text import SCANS
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
@@ -126,7 +126,7 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         is_final = kind and kept and kept.problem is None and kind.suffixes[0] not in PAGE_NAMES
         # Each further part of a long scan must not extract the file again.
         if (words := recognised_in(db, held.record)).parts and (scan := document_text(db, doc)):
-            kept, is_final = scan, is_scan(scan.problem)
+            kept, is_final = scan, scan.problem in SCANS
         doubted = held.record.author in all_in_doubt
         found.append(
             Unread(

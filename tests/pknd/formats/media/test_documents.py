@@ -13,8 +13,9 @@ import pytest
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.files.media_types import media_type
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
+from pknd.formats.missing_text import Problem
 from tests.support.documents import (
     DATED,
     MAKERS,

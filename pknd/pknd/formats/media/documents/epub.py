@@ -8,7 +8,7 @@ from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, resolved
-from pknd.formats.media.facts import Problem
+from pknd.formats.missing_text import Problem
 
 _ENCRYPTION = "META-INF/encryption.xml"
 

@@ -11,7 +11,8 @@ from typing import BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
 from pknd.formats.media.documents.blocks import Element, element, paragraphs
-from pknd.formats.media.facts import Facts, Hidden, Problem
+from pknd.formats.media.facts import Facts, Hidden
+from pknd.formats.missing_text import Problem
 
 TEXT_CHARS = 4 * 1024 * 1024
 """Some 1,500 printed pages."""

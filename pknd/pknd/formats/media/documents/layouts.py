@@ -12,7 +12,8 @@ from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.pictures import named_picture
 from pknd.formats.media.documents.rtf import rtf_picture
 from pknd.formats.media.documents.word import SIMPLER
-from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden, Problem
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden
+from pknd.formats.missing_text import Problem
 
 _MOST_PICTURES = 1000
 

@@ -14,7 +14,7 @@ from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction, whole
-from pknd.formats.media.facts import Problem
+from pknd.formats.missing_text import Problem
 
 # All headers are read as free text: the parser of addresses fails on some that people send.
 _POLICY = default.clone(header_factory=HeaderRegistry(use_default_map=False))

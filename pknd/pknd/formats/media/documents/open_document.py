@@ -26,7 +26,8 @@ from pknd.formats.media.documents.open_styles import OUTLINE, OpenStyles, is_str
 from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of, resolved
 from pknd.formats.media.documents.pictures import INCHES, amount, picture_name
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import PICTURE_TYPES, Hidden, Problem
+from pknd.formats.media.facts import PICTURE_TYPES, Hidden
+from pknd.formats.missing_text import Problem
 
 _MANIFEST, _CONTENT = "META-INF/manifest.xml", "content.xml"
 _CHARACTERS = {"s": " ", "tab": "\t", "line-break": "\n"}

@@ -13,7 +13,7 @@ from lxml import etree
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
-from pknd.formats.media.facts import Problem
+from pknd.formats.missing_text import Problem
 
 UNPACKED_BYTES = 256 * 1024 * 1024
 """Of all parts that are read, together."""

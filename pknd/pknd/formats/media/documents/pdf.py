@@ -10,7 +10,7 @@ from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type:
 
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
-from pknd.formats.media.facts import Problem
+from pknd.formats.missing_text import Problem
 
 _DAY = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
 _STAMP_CHARS = 80

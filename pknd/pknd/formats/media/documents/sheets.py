@@ -8,7 +8,8 @@ from itertools import product
 
 from pknd.formats.media.documents.blocks import Element, cell, element, row_text, write
 from pknd.formats.media.documents.extraction import TEXT_CHARS, Extraction, Unreadable
-from pknd.formats.media.facts import Hidden, Problem
+from pknd.formats.media.facts import Hidden
+from pknd.formats.missing_text import Problem
 
 MOST_ROWS, MOST_COLUMNS, MOST_CELLS = 1000, 100, 20_000
 """Limits of the table that is shown. A browser takes seconds for a larger one."""

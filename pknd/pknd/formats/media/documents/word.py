@@ -33,7 +33,8 @@ from pknd.formats.media.documents.office import (
 from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of
 from pknd.formats.media.documents.word_layout import sibling, word_layout
 from pknd.formats.media.documents.word_styles import Numbers, Styles, value
-from pknd.formats.media.facts import Hidden, Problem
+from pknd.formats.media.facts import Hidden
+from pknd.formats.missing_text import Problem
 
 _NOTES = ("footnotes", "endnotes")
 _BESIDE = ("diagramData", "chart", "comments", "header", "footer")

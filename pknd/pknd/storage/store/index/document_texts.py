@@ -7,21 +7,30 @@ import zlib
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
+from pknd.formats.missing_text import Problem, missing_text
 
 
 class DocumentText(NamedTuple):
     """An extracted text, with the reason if some is missing."""
 
     text: str
-    problem: str | None = None
+    problem: Problem | None = None
+
+    @property
+    def missing_text(self) -> str | None:
+        return missing_text(self.problem, in_part=bool(self.text))
+
+
+def _packed(text: str) -> bytes:
+    # Compress it, so that a peer's small file cannot expand on disk.
+    return zlib.compress(text.encode(), 3)
 
 
 def put_text(db: sqlite3.Connection, doc: int, found: DocumentText) -> None:
     """Keep the text of an indexed document, which then counts as read."""
-    # Compress it, so that a peer's small file cannot expand on disk.
     db.execute(
         "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
-        (found.problem, zlib.compress(found.text.encode(), 3), doc),
+        (found.problem and found.problem.name, _packed(found.text), doc),
     )
     db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
 
@@ -32,10 +41,10 @@ def read_later(db: sqlite3.Connection, *docs: int) -> None:
     db.executemany(statement, [(doc,) for doc in docs])
 
 
-def failed_with(db: sqlite3.Connection, *reasons: str) -> list[int]:
-    """List the documents whose problem ends with one of some reasons."""
+def failed_with(db: sqlite3.Connection, *problems: Problem) -> list[int]:
+    """List the documents that have one of some problems."""
     rows = db.execute("SELECT doc, problem FROM document_text WHERE problem IS NOT NULL")
-    return [doc for doc, problem in rows if problem.endswith(reasons)]
+    return [doc for doc, problem in rows if Problem[problem] in problems]
 
 
 def document_text(db: sqlite3.Connection, doc: int, *, most: int = 0) -> DocumentText | None:
@@ -43,13 +52,15 @@ def document_text(db: sqlite3.Connection, doc: int, *, most: int = 0) -> Documen
     row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
     if row is None:
         return None
-    return DocumentText(zlib.decompressobj().decompress(row[0], most).decode(errors="ignore"), row[1])
+    text = zlib.decompressobj().decompress(row[0], most).decode(errors="ignore")
+    return DocumentText(text, Problem[row[1]] if row[1] else None)
 
 
-def problems_of(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, str]]:
-    """List an author's documents that lack text, by row, newest first."""
-    return db.execute(
-        "SELECT doc, problem FROM document_text CROSS JOIN record ON record.rowid = doc"
+def problems_of(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, Problem, bool]]:
+    """List an author's documents that lack text, by row, newest first, with whether they have some."""
+    rows = db.execute(
+        "SELECT doc, problem, length(text) > ? FROM document_text CROSS JOIN record ON record.rowid = doc"
         " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",
-        (author,),
-    ).fetchall()
+        (len(_packed("")), author),
+    )
+    return [(doc, Problem[problem], bool(has_text)) for doc, problem, has_text in rows]

@@ -1,0 +1,30 @@
+"""Why a document's text is missing, and how the user is told."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
+
+
+class Problem(StrEnum):
+    """Reason why the text of a document is missing, wholly or in part. The store keeps its name."""
+
+    SCAN = "it has only pictures, as a scan does"
+    SCANNED_PAGES = "some pages are only pictures, as in a scan"
+    EMPTY = "it has no text"
+    ENCRYPTED = "it is encrypted"
+    DAMAGED = "it is damaged"
+    TOO_LARGE = "it exceeds the limits of size or time for reading"
+    BUSY = "the machine was too busy to read it in time"
+    FORMAT = "pkn has no reader for its format"
+    READER = "the reader failed on it"
+
+
+SCANS = frozenset({Problem.SCAN, Problem.SCANNED_PAGES})
+"""The problems that recognition solves."""
+
+
+def missing_text(problem: Problem | None, *, in_part: bool) -> str | None:
+    """Tell the user what is missing, and why."""
+    return None if problem is None else f"{PART_OF_TEXT if in_part else NO_TEXT}: {problem}"
