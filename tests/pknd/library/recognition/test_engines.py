@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import sqlite3
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.recognition import RecognitionState
+from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, Part
 from pknd.library.publishing.gate import word_drafts
 from pknd.storage.store.records.states import current_version
 from tests.support import settling
+from tests.support.disk import small_volume
 from tests.support.harness import running, wait_for
+from tests.support.homes import occupy
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
@@ -95,6 +100,43 @@ async def test_work_resumes_behind_the_last_part_and_waits_for_a_missing_languag
         await settle()
         detail = await shown(anna, item)
         assert (detail.document_text or "").split() == ["Prior", "Appendix"] and not detail.missing_text
+
+
+@pytest.mark.needs("tesseract")
+@pytest.mark.needs("root")
+async def test_a_file_waits_while_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with small_volume(tmp_path, 16) as volume:
+        anna = Inside("Anna", volume)
+        async with anna.running() as daemon:
+            item = await publish(anna, scan(tmp_path / "book.pdf", "Appendix"), "private")
+            # Without its languages, tesseract waits with the file in the queue.
+            with monkeypatch.context() as changed:
+                changed.setenv("TESSDATA_PREFIX", str(tmp_path))
+                assert (await turn_on(anna)).obstacles
+            # The log would have room of its own.
+            with closing(sqlite3.connect(anna.env.store.path)) as db:
+                db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            ballast = occupy(volume)
+            await settle(seconds=90)
+            state = await daemon.library.recognition.state()
+            assert (state.done, state.failed) == (0, ()) and "no room left" in state.obstacles[0].problem
+            ballast.unlink()
+            await settle(seconds=600)
+            assert [hit.item for hit in await hits(anna, "appendix")] == [item]
+            assert not await daemon.library.recognition.alerts()
+
+
+@pytest.mark.needs("tesseract")
+async def test_a_teams_file_waits_until_the_user_may_write_again(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        item = await publish(anna, scan(tmp_path / "book.pdf", "Appendix"), CIRCLE)
+        await anna.daemon.social.roles.set_role(CIRCLE, RoleRequest("Bruno", "reader", yes=True))
+        await settle()
+        state = await turn_on(bruno, "team")
+        assert (state.total, state.failed) == (0, ()) and not await hits(anna, "appendix")
+        await anna.daemon.social.roles.set_role(CIRCLE, RoleRequest("Bruno", "writer", yes=True))
+        await settle()
+        assert [hit.item for hit in await hits(anna, "appendix")] == [item]
 
 
 @pytest.mark.needs("speech")
