@@ -134,7 +134,7 @@ def _bare_whisper(file: Path) -> str:
     while len(samples):
         heard = model.heard(samples[: RATE * WINDOW_SECONDS])
         sentences += heard.sentences
-        samples = samples[heard.done :]
+        samples = samples[max(heard.done, RATE) :]
     return b" ".join(sentences).decode(errors="replace")
 
 

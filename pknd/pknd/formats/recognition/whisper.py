@@ -24,6 +24,7 @@ from pknd.formats.hub.tensors import Floats
 from pknd.formats.recognition.conversion import convert, vocabulary_of
 from pknd.formats.recognition.programs import NICENESS
 from pknd.formats.recognition.sound import COUNT_BYTES, RATE, WINDOW_SECONDS
+from pknd.formats.recognition.timestamps import finished
 
 _MEMORY_BYTES = 6 * 1024**3
 """Address space, which also suffices for a large model."""
@@ -36,10 +37,8 @@ _MOST_INVENTED_BYTES = 60
 """Whisper can be sure of a short invention, such as "Thanks for watching!"."""
 _AGAINST_LOOPS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
 """For a second try. In the first they would change what a speaker really says twice."""
-_TICK = RATE // 50
-"""Samples between two tokens of times."""
 _LEAST_DONE = 3 * RATE
-"""Bounds how often a moment is heard."""
+"""Bounds how often a moment without speech is heard."""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
 _BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
     chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
@@ -75,8 +74,9 @@ class Model:
         sentences = (one for one, _ in groupby(heard.sentences) if not _is_repetition(one))
         text = b" ".join(sentences)
         is_doubtful = heard.likelihood < _LEAST_LIKELIHOOD or len(text) <= _MOST_INVENTED_BYTES
-        is_invented = (heard.no_speech > _MOST_NO_SPEECH and is_doubtful) or _is_repetition(text)
-        return heard.done.to_bytes(COUNT_BYTES, "big") + (b"" if is_invented else text)
+        if (heard.no_speech > _MOST_NO_SPEECH and is_doubtful) or _is_repetition(text):
+            return max(heard.done, _LEAST_DONE).to_bytes(COUNT_BYTES, "big")
+        return heard.done.to_bytes(COUNT_BYTES, "big") + text
 
     def heard(self, samples: Floats) -> Heard:
         """Let the model time its sentences. Without times, it often stops after the first of them."""
@@ -101,19 +101,13 @@ class Model:
 
     def _read(self, result: Any, count: int) -> Heard:
         ticks = [number - self._first_time for number in result.sequences_ids[0]]
-        tokens = result.sequences[0]
-        # Two times in a row begin a sentence. If none ends it, the next window begins with that sentence.
-        times = [at for at, tick in enumerate(ticks) if tick >= 0]
-        if len(times) > 2 and times[-1] == times[-2] + 1:
-            begin = ticks[times[-2]] * _TICK
-            if _LEAST_DONE <= begin <= count - RATE:
-                tokens, count = tokens[: times[-1]], begin
+        kept, done = finished(ticks, count)
         sentences = [
             bytes(_BYTE_OF[char] for token in group for char in token).strip()
-            for is_special, group in groupby(tokens, lambda token: token.startswith("<|"))
+            for is_special, group in groupby(result.sequences[0][:kept], lambda token: token.startswith("<|"))
             if not is_special
         ]
-        return Heard(sentences, count, result.no_speech_prob, result.scores[0])
+        return Heard(sentences, done, result.no_speech_prob, result.scores[0])
 
     def _features(self, samples: Floats) -> Floats:
         """Compute the logarithmic mel spectrogram that the model was trained on."""

@@ -1,0 +1,33 @@
+"""No speech is passed over between two windows."""
+
+from __future__ import annotations
+
+import pytest
+
+from pknd.formats.recognition.sound import RATE
+from pknd.formats.recognition.timestamps import MOST_TOKENS, finished
+
+FAST = " w" * (MOST_TOKENS - 2)
+
+
+@pytest.mark.parametrize(
+    ("said", "seconds", "kept", "done"),
+    [
+        pytest.param("0 a 12 12 b 25", 30, "a b", 30, id="all was heard"),
+        pytest.param("0 a 12 12", 30, "a", 12, id="a sentence runs over the edge"),
+        pytest.param("0 a 12 12 b", 30, "a", 12, id="and was begun"),
+        pytest.param("0 okay 2 2", 30, "okay", 2, id="after a short one"),
+        pytest.param("0 a 2 27", 30, "a", 2, id="after a pause"),
+        pytest.param("0 a 29.3 29.3", 30, "a", 29.3, id="in the last second"),
+        pytest.param(f"0 {FAST} 17.4", 30, FAST, 17.4, id="the tokens ran out"),
+        pytest.param("0 a b", 30, "a b", 30, id="no sentence ends"),
+        pytest.param("0 a 9.5 9.5 b", 10, "a b", 10, id="the recording ends"),
+        pytest.param("0 a 20 20 b", 10, "a b", 10, id="a time beyond the end"),
+        pytest.param("", 30, "", 30, id="nothing"),
+    ],
+)
+def test_the_next_window_begins_where_the_words_end(said, seconds, kept, done):
+    tokens = said.split()
+    ticks = [-1 if one.isalpha() else round(float(one) * 50) for one in tokens]
+    count, samples = finished(ticks, seconds * RATE)
+    assert ([*filter(str.isalpha, tokens[:count])], samples) == (kept.split(), round(done * RATE))
