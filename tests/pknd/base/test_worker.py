@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
@@ -17,7 +18,7 @@ from pknd.base.worker import Worker, WorkerFailed
 from tests.support.harness import wait_for
 
 CHILD = """
-import os, signal
+import os, threading
 from pkn_protocol.caches import forget_words
 from pknd.base.worker import MOST_REPLY_BYTES, Pipes
 
@@ -25,7 +26,7 @@ def answer(request):
     print("noise", flush=True)
     match request:
         case b"die": os._exit(1)
-        case b"hang": signal.pause()
+        case b"hang": pipes.send(b"?", b""); threading.Event().wait()
         case b"flood": return bytes(MOST_REPLY_BYTES + 1)
         case b"chat": pipes.send(b"?", b"")
     return request.upper()
@@ -85,10 +86,10 @@ def test_an_idle_child_ends_and_costs_no_request(make: Make) -> None:
 
 
 def test_closing_fails_waiting_and_later_requests(make: Make) -> None:
-    worker = make()
+    worker, hangs = make(), threading.Event()
     with ThreadPoolExecutor(1) as thread:
-        replies = [thread.submit(worker.ask, request) for request in (b"hang", b"later")]
-        wait_for("the child", lambda: worker.pid is not None)
+        replies = [thread.submit(worker.ask, one, lambda *_: hangs.set()) for one in (b"hang", b"later")]
+        wait_for("the child", hangs.is_set)
         worker.close()
     assert all(isinstance(reply.exception(), WorkerFailed) for reply in replies)
     assert worker.pid is None
