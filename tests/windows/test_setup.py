@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import urljoin
 
 import pytest
 from playwright.sync_api import expect
@@ -162,6 +163,7 @@ def join_in_browser(laptop: Laptop, invitation: Path) -> None:
 
         laptop.double_click(laptop.menu / "pkn.lnk")
         page.goto(laptop.opened_address())
+        page.goto(urljoin(page.url, "/inbox"))
         agree = page.get_by_role("button", name="Turn on notifications")
         agree.click()
         expect(agree).to_have_count(0, timeout=60_000)
