@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -83,9 +84,7 @@ def writer(chromium: Browser, node: InsideNode, path: str, **options: Any) -> It
 
 def published(page: Page, node: InsideNode, button: str) -> dict[str, Any]:
     page.get_by_role("button", name=button, exact=True).click()
-    page.wait_for_url(
-        lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest", "/merge", "/cut"))
-    )
+    page.wait_for_url(lambda url: "/items/" in url and not re.search(r"/(edit|suggest|merge|cut)\b", url))
     return dict(node.pkn("show", page.url.rpartition("/")[2].partition("#")[0]))
 
 
