@@ -19,8 +19,12 @@ _SELECT = """(place, [words, collapses]) => new Promise((done) => {
     const texts = document.createTreeWalker(place, NodeFilter.SHOW_TEXT);
     while (texts.nextNode() && !texts.currentNode.data.includes(words));
     const text = texts.currentNode, start = text.data.indexOf(words), end = start + words.length;
+    const { anchorNode, anchorOffset, focusNode, focusOffset } = getSelection();
+    const from = collapses ? end : start;
+    if (anchorNode === text && focusNode === text && anchorOffset === from && focusOffset === end)
+        return done();
     document.addEventListener("selectionchange", () => setTimeout(done), { once: true });
-    getSelection().setBaseAndExtent(text, collapses ? end : start, text, end);
+    getSelection().setBaseAndExtent(text, from, text, end);
 })"""
 
 
