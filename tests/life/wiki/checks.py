@@ -165,16 +165,15 @@ def _lost_lines(team: Team):
             if page.deleted_by is None:
                 # Nobody can ask a leaver.
                 homes = (one for one in team.members if one.name == writer)
-                if page.may_be_late(line) and all(_keeps(team, one, line) for one in homes):
+                if page.may_be_late(line) and all(_keeps(one, page, line) for one in homes):
                     continue
                 yield f"{line} by {writer} has left {page.id}: {words}"
-            elif writer != page.deleted_by and writer in members and not _keeps(team, members[writer], line):
+            elif writer != page.deleted_by and writer in members and not _keeps(members[writer], page, line):
                 yield f"{writer} has no copy of {line}, which {page.deleted_by} erased"
 
 
-def _keeps(team: Team, node, line: str) -> bool:
+def _keeps(node, page, line: str) -> bool:
     if line in _drafted(node):
         return True
-    # No query finds the trash, where the page may lie, or the one that it was moved to.
-    pages = (show(node, page.id) for page in team.pages if line in page.lines)
-    return _finds(node, line) or any(seen is not None and line in all_words(node, seen) for seen in pages)
+    # The id of a moved page leads on, also into the trash.
+    return _finds(node, line) or ((seen := show(node, page.id)) is not None and line in all_words(node, seen))

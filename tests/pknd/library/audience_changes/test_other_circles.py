@@ -369,3 +369,24 @@ async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: P
             await cem.library.items.retract(theirs.links[0], others=True)
             await settle()
         assert (await ann.library.readers.change("api/", asked)).pages == 0
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_page(
+    tmp_path: Path, *, is_own: bool
+) -> None:
+    async with two_circles(tmp_path) as (ann, ben, _):
+        old = (await write(ann if is_own else ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
+        await settle()
+        done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
+        new = done.published.item
+        await ann.library.items.retract(new, trash=True)
+        await settle()
+        shown = await seen(ann, old)
+        assert (shown.item, shown.title, bool(shown.trashed)) == (new, "Budget", True)
+        if is_own:
+            await refused(seen(ben, old), "retracted")
+        else:
+            assert (await seen(ben, old)).ended == "moved"
+        await ann.library.items.edit(old, EditRequest(restore=True))
+        assert (await seen(ann, new)).trashed is None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 
 from pkn_protocol.records.codec import decode_record
@@ -44,19 +44,29 @@ def present_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
     return found | {old: present_id(db, old) for (old,) in select_found(db, named, [(one,) for one in found])}
 
 
-def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
+def new_item_within(
+    db: sqlite3.Connection,
+    low: bytes,
+    high: bytes,
+    follow: Callable[[sqlite3.Connection, Cid], Cid | None] = new_item_of,
+) -> Cid | None:
     """Find the replacement of the one item in a range of ids. A retracted version stands for its item."""
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
         (low, high),
     )
-    found = {new for (old,) in rows.fetchall() if (new := new_item_of(db, old))}
+    found = {new for (old,) in rows.fetchall() if (new := follow(db, old))}
     return found.pop() if len(found) == 1 else None
 
 
 def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
     """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
+    return successors(db, old)[0]
+
+
+def successors(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
+    """Follow an item's moves. Return the current items, and the passed ones from `old` on."""
     found, passed = list[Cid](), [old]
     for earlier in islice(passed, _MOST_STEPS):
         claims = db.execute(
@@ -71,7 +81,7 @@ def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
                 (found if has_head(db, item) else passed).append(item)
         if found:
             break
-    return list(dict.fromkeys(found))
+    return list(dict.fromkeys(found)), passed
 
 
 def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
