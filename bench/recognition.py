@@ -23,20 +23,20 @@ from bench.cpu import seconds_of, wait_for_rest
 from bench.daemons import ask, pid_of
 from bench.report import Figure, Skipped
 from pkn_protocol.control.status import STATUS
+from pknd.base.worker import ONE_THREAD
 from pknd.formats.hub.download import Download
 from pknd.formats.recognition.speech import PUBLISHED
 from tests.support.harness import Node, running
 
 _WORD = re.compile(r"[^\W\d_]{4,}")
 _MOST_POLLS = 20_000
-_ONE_THREAD = {"OMP_THREAD_LIMIT": "1", "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
 
 
 def run() -> Iterator[Figure]:
     inputs = Path(os.environ.get("PKN_BENCH_RECOGNITION") or "absent").resolve()
     if not inputs.is_dir():
         raise Skipped("PKN_BENCH_RECOGNITION names no folder")
-    os.environ.update(_ONE_THREAD)
+    os.environ.update(ONE_THREAD)
     with TemporaryDirectory() as name:
         folder, scans = Path(name), sorted(inputs.glob("scans/*.pdf"))
         minutes, hour = (_joined(sorted(inputs.glob("speech/*")), folder, length) for length in (6, 60))

@@ -26,7 +26,9 @@ _FORGET = b"!"
 """Tells a child to empty its caches of words. It has no reply."""
 MOST_REPLY_BYTES = 32 * 1024 * 1024
 _HEAD = struct.Struct(">cI")
-ONE_THREAD = dict.fromkeys(("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "VECLIB_MAXIMUM_THREADS"), "1")
+ONE_THREAD = dict.fromkeys(
+    ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "OMP_THREAD_LIMIT", "VECLIB_MAXIMUM_THREADS"), "1"
+)
 """Environment that keeps a child's numeric libraries on one core."""
 
 

@@ -11,6 +11,7 @@ from typing import IO, cast
 
 from pkn_system import system
 from pknd.base.programs import find_program
+from pknd.base.worker import ONE_THREAD
 
 NICENESS = 10
 """A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
@@ -18,7 +19,6 @@ _MEMORY_BYTES = 2 * 1024**3
 """Address space. The libraries of ffmpeg alone take a third of it."""
 _SECONDS = 600.0
 """For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
-_ENVIRONMENT = {"OMP_THREAD_LIMIT": "1"}
 LANGUAGE = "language"
 _INSTALLERS = {
     "apt": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
@@ -106,7 +106,7 @@ class Runner:
     @contextmanager
     def running(self, command: Sequence[str], given: Iterable[bytes] = ()) -> Iterator[Output]:
         """Start a program that reads `given`. Raises Missing if it does not start."""
-        environment = {**os.environ, **_ENVIRONMENT}
+        environment = {**os.environ, **ONE_THREAD}
         try:
             process = system.start_apart(
                 command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL
