@@ -109,18 +109,12 @@ class Media:
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
         """Add a file's extracted text and recognised words to the details shown for an item."""
         found = await self.document(held)
-        text, missing = (found.text, found.missing_text) if found else ("", None)
+        shown = detail if found is None else _with_text(detail, found.text, found.missing_text)
         # A transcript is better than recognised words. An episode's page shows those of its recording.
-        if not detail.spoken and (kind_of(held.record) or detail.recordings):
-            file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
-            detail, joined = await self._store.read(lambda db: _with_words(db, detail, found, file))
-            text, missing = joined or (text, missing)
-        return replace(
-            detail,
-            document_text=text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
-            document_cut=len(text) > SHOWN_CHARS,
-            missing_text=missing,
-        )
+        if detail.spoken or not (kind_of(held.record) or detail.recordings):
+            return shown
+        file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
+        return await self._store.read(lambda db: _with_words(db, shown, found or DocumentText(""), file))
 
     async def alerts(self, me: AuthorId) -> list[Alert]:
         """Report the user's documents whose text could not be extracted, grouped by reason."""
@@ -181,22 +175,26 @@ class Media:
         self._thread.shutdown(cancel_futures=True)
 
 
-def _with_words(
-    db: sqlite3.Connection, detail: ItemDetail, extracted: DocumentText | None, file: Cid
-) -> tuple[ItemDetail, tuple[str, str | None] | None]:
-    """Add the recognised words of a file to the details of an item that shows it.
+def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail:
+    return replace(
+        detail,
+        document_text=text[:SHOWN_CHARS].replace(PAGE_BREAK, "") or None,
+        document_cut=len(text) > SHOWN_CHARS,
+        missing_text=missing,
+    )
 
-    For the file itself, also return its text with those words, and what that still lacks.
-    """
+
+def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText, file: Cid) -> ItemDetail:
+    """Add the recognised words of a file to the details of an item that shows it."""
     if (held := get(db, file)) is None or not (words := recognised_in(db, held.record)).parts:
-        return detail, None
-    kind, found = kind_of(held.record), extracted or DocumentText("")
-    missing = found.missing_text
+        return detail
+    kind, missing = kind_of(held.record), found.missing_text
     if found.problem is None or found.problem in SCANS:
         missing = None if words.is_complete else _PARTLY_RECOGNISED
+    if detail.kind == "file":
+        detail = _with_text(detail, words.joined(kind, found.text), missing)
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
-    joined = (words.joined(kind, found.text), missing) if detail.kind == "file" else None
-    return replace(detail, recognised=bool(words.paragraphs), spoken=spoken), joined
+    return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
 
 
 def _named(db: sqlite3.Connection, rows: list[int]) -> str:
