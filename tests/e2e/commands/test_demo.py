@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
+from subprocess import PIPE
 
 import psutil
 
@@ -48,14 +50,19 @@ def steps_of(output: str) -> dict[str, str]:
 def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     # In this form the demo is a fork, and so are its commands and daemons.
     program = f"import runpy; runpy.run_path({str(DEMO)!r}, run_name='__main__')"
-    return subprocess.run(
+    command, environment = (
         [sys.executable, "-P", "-c", program, *arguments],
-        env={**os.environ, "TMPDIR": str(folder)},
-        capture_output=True,
-        text=True,
-        timeout=MOST_SECONDS,
-        check=False,
+        {**os.environ, "TMPDIR": str(folder)},
     )
+    with subprocess.Popen(command, env=environment, stdout=PIPE, stderr=PIPE, text=True) as demo:
+        try:
+            printed = demo.communicate(timeout=MOST_SECONDS)
+        except subprocess.TimeoutExpired:
+            # Killed, it would leave its daemons running.
+            demo.send_signal(signal.SIGINT)
+            demo.communicate(timeout=MOST_SECONDS)
+            raise
+    return subprocess.CompletedProcess(command, demo.returncode, *printed)
 
 
 def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -> None:
