@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.audience_changes import has_head, new_item_within, notice_of, successors
+from pknd.storage.store.records.audience_changes import new_item_within, notice_of, shown_item_of
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.late_versions import is_concealed
@@ -137,7 +137,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     ).fetchall()
     if not found and (later := _without_first(db, low, high)) is not None:
         return later if number is None else _numbered(db, later, number)
-    if not found and retracted and (new := new_item_within(db, low, high, _successor)) is not None:
+    if not found and retracted and (new := new_item_within(db, low, high, shown_item_of)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was deleted, and a new copy took its place", step)
     if not found and retracted:
@@ -234,22 +234,13 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
 
 def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
     new = (
-        new_item_within(db, low, high, _successor)
+        new_item_within(db, low, high, shown_item_of)
         if not found
-        else _successor(db, found[0])
+        else shown_item_of(db, found[0])
         if len(found) == 1
         else None
     )
     return None if new is None else current_version(db, new)
-
-
-def _successor(db: sqlite3.Connection, old: Cid) -> Cid | None:
-    """Like `new_item_of`, but also find an item that lies in the trash, so that it does not seem erased."""
-    found, passed = successors(db, old)
-    if not found and passed[1:]:
-        states = (state_of(db, one) for one in passed)
-        found = [one.item for one in states if one.is_trashed and not one.ended]
-    return found[0] if found and found[0] != old and not has_head(db, old) else None
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:

@@ -17,7 +17,7 @@ from pknd.formats.capture.captured import ItemKind
 from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import new_item_of, new_item_within
+from pknd.storage.store.records.audience_changes import new_item_within, shown_item_of
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 
@@ -36,8 +36,8 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
             raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{text!r} is no version", "edit it again") from None
         held = get(db, cid)
         if held is None or not held.record.is_item or held.record.item_id != item:
-            if new_item_within(db, cid, cid) == item or (
-                held and new_item_of(db, held.record.item_id) == item
+            if new_item_within(db, cid, cid, shown_item_of) == item or (
+                held and shown_item_of(db, held.record.item_id) == item
             ):
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
                 problem = "its readers were changed while you wrote, so nothing was saved"

@@ -390,3 +390,27 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
             assert (await seen(ben, old)).ended == "moved"
         await ann.library.items.edit(old, EditRequest(restore=True))
         assert (await seen(ann, new)).trashed is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("act", ["write", "erase"])
+async def test_a_widened_page_in_the_trash_keeps_its_earlier_item(tmp_path: Path, act: str) -> None:
+    async with two_circles(tmp_path) as (ann, ben, _):
+        await ann.social.circles.new("all", CircleRequest(("Ben", "Cem")))
+        old = (await write(ann, TEXT, "Ben")).item
+        await ann.library.items.edit(old, EditRequest(text=TEXT.replace("230", "240")))
+        await settle()
+        shown = (await seen(ben, old)).shown
+        new = (await change_audience(ann, old, "all")).item
+        await ann.library.items.retract(new, trash=True)
+        await settle()
+        assert (await seen(ben, f"{old}@1")).item == old
+        if act == "write":
+            await refused(ben.library.remarks.comment(old, CommentRequest("Secret.")), "widens")
+            edit = ann.library.items.edit(old, EditRequest(text="Secret.", shown=shown))
+            assert "its readers were changed" in await refused(edit, "no-such-item")
+        else:
+            async for _ in ann.library.items.retract_all(RetractRequest(items=(new,), others=True)):
+                pass
+            await settle()
+            await refused(seen(ben, f"{old}@1"), "retracted")

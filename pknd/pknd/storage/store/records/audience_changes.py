@@ -33,6 +33,15 @@ def new_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
     return found[0] if found and not has_head(db, old) else None
 
 
+def shown_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
+    """Like `new_item_of`, but also find an item that lies in the trash, so that it does not seem erased."""
+    found, passed = _successors(db, old)
+    if not found and passed[1:]:
+        query = "SELECT 1 FROM item_state WHERE item = ? AND trashed NOT NULL"
+        found = [item for item in passed if db.execute(query, (item,)).fetchone()]
+    return found[0] if found and found[0] != old and not has_head(db, old) else None
+
+
 def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
     return new_item_of(db, item) or item
 
@@ -62,10 +71,10 @@ def new_item_within(
 
 def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
     """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
-    return successors(db, old)[0]
+    return _successors(db, old)[0]
 
 
-def successors(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
+def _successors(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
     """Follow an item's moves. Return the current items, and the passed ones from `old` on."""
     found, passed = list[Cid](), [old]
     for earlier in islice(passed, _MOST_STEPS):
@@ -91,9 +100,9 @@ def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
-    """List the ids that lead to an item."""
+    """List the ids that lead to an item, also while it lies in the trash."""
     rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows('?1')})", (item,))  # noqa: S608
-    return [old for (old,) in rows.fetchall() if new_item_of(db, old) == item]
+    return [old for (old,) in rows.fetchall() if shown_item_of(db, old) == item]
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:
