@@ -42,7 +42,7 @@ _RARE_LOOK_SECONDS = 0.05
 """Between two looks at threads. They wake the loop as their work ends, but a cancelled job does not."""
 _DELIVERY_SECONDS = 0 if sys.platform == "linux" else 0.01
 """Only Linux tells what is on its way between sockets. Elsewhere silence has to do."""
-_STANDING_THREADS = frozenset({"pkn-write", "pkn-watchdog", "folder events"})
+_STANDING_THREADS = frozenset({"pkn-write", "pkn-watchdog", "pkn-pipe", "folder events"})
 """These wait for most of their lives. Any other thread of the daemon is work until it ends."""
 
 _lock = threading.RLock()

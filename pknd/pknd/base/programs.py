@@ -49,7 +49,7 @@ def _collect(process: Popen[bytes]) -> bytes:
             while chunk := os.read(pipe.fileno(), _CHUNK_BYTES):
                 chunks.append(chunk)
 
-    reader = threading.Thread(target=read, args=(process.stdout,), daemon=True)
+    reader = threading.Thread(target=read, args=(process.stdout,), name="pkn-pipe", daemon=True)
     reader.start()
     process.wait()
     reader.join(_DRAIN_SECONDS)
