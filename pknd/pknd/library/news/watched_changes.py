@@ -25,7 +25,7 @@ from pknd.storage.store.news.watched import (
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import later_items
+from pknd.storage.store.records.audience_changes import later_items, shown_item_of
 from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
@@ -135,7 +135,9 @@ class WatchedChanges:
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
     """Yield every id under which the user may be watching an item. A change of audience gives it a new id."""
     yield Target(state.item)
-    yield from (Target(old) for old in state.was if state.item in later_items(db, old))
+    for old in state.was:
+        if state.item in later_items(db, old) or state.item == shown_item_of(db, old):
+            yield Target(old)
 
 
 def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:

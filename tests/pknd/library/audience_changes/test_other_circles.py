@@ -15,6 +15,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import WatchedRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
@@ -371,6 +372,7 @@ async def test_an_update_undoes_no_import_or_deletion_of_the_partner(tmp_path: P
         assert (await ann.library.readers.change("api/", asked)).pages == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_own", [True, False])
 async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_page(
     tmp_path: Path, *, is_own: bool
@@ -378,12 +380,16 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
     async with two_circles(tmp_path) as (ann, ben, _):
         old = (await write(ann if is_own else ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
         await settle()
+        await ann.library.watching.begin(WatchedRequest(item=old))
         done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
+        assert done.published is not None
         new = done.published.item
         await ann.library.items.retract(new, trash=True)
         await settle()
         shown = await seen(ann, old)
         assert (shown.item, shown.title, bool(shown.trashed)) == (new, "Budget", True)
+        assert [(one.item, one.trashed) for one in await ann.library.watching.listed()] == [(new, True)]
+        assert (await ann.library.watching.of_page(new))[0]
         if is_own:
             await refused(seen(ben, old), "retracted")
         else:
