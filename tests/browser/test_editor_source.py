@@ -39,6 +39,7 @@ def test_editors_that_share_a_draft_agree(tmp_path: Path, rounds: int) -> None:
 
 
 @pytest.mark.parametrize("count", [80, pytest.param(2000, marks=pytest.mark.long)])
+@pytest.mark.slow
 def test_the_daemon_renders_and_hides_what_the_editor_does(tmp_path: Path, count: int) -> None:
     made = json.loads(_run("agreement.ts", tmp_path, str(count)))
     assert [(text, found) for text, found in made["commented"] if list(comments_in(text)) != found] == []

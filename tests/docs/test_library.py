@@ -108,6 +108,7 @@ def test_an_error_shows_its_hint_also_from_another_process(tmp_path: Path) -> No
         assert error.hint in "".join(traceback.format_exception(copy))
 
 
+@pytest.mark.slow
 async def test_every_route_is_served_and_its_reply_fits_the_document(home: Path, tmp_path: Path) -> None:
     pkn = pkn_client.connect(home)
 

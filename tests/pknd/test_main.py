@@ -69,6 +69,7 @@ def run_to_end(run: str, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 @promised(2)
+@pytest.mark.slow
 def test_a_signal_ends_it_in_order_within_two_seconds(
     seconds: float, tmp_path: Path, number: signal.Signals
 ) -> None:

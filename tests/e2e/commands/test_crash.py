@@ -11,7 +11,8 @@ from tests.support.harness import Node, running
 
 
 @pytest.mark.needs("posix")
-@pytest.mark.parametrize("name", ["SIGABRT", pytest.param("SIGKILL", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("name", ["SIGABRT", "SIGKILL"])
+@pytest.mark.slow
 def test_status_and_doctor_tell_of_it_until_an_orderly_stop(tmp_path: Path, name: str) -> None:
     with running(anna := Node("anna", tmp_path)):
         assert anna.process is not None

@@ -10,6 +10,7 @@ from pathlib import Path
 from subprocess import PIPE
 
 import psutil
+import pytest
 
 DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
@@ -65,6 +66,7 @@ def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.CompletedProcess(command, demo.returncode, *printed)
 
 
+@pytest.mark.slow
 def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -> None:
     temporary, notes = tmp_path / "t", tmp_path / "my notes"
     temporary.mkdir()

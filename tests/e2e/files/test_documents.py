@@ -20,6 +20,7 @@ _REST_SECONDS = 60
 """The background reader rests as long as a file took, which on a busy machine is seconds."""
 
 
+@pytest.mark.slow
 def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
     folder, chance = tmp_path / "papers", random.Random(1)
     folder.mkdir()

@@ -134,6 +134,7 @@ def test_a_released_friend_believes_it_and_an_old_home_reads_it_again(tmp_path: 
         assert node.pkn("publish", str(path))["unchanged"]
 
 
+@pytest.mark.slow
 async def test_a_film_that_is_elsewhere_shows_its_length(
     tmp_path: Path, anna: Inside, browser: Browser
 ) -> None:

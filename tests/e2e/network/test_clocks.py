@@ -137,6 +137,7 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         assert not rows(bruno, f"SELECT id FROM record WHERE time < {bruno.now() - YEAR // 2}")
 
 
+@pytest.mark.slow
 async def test_the_repair_begins_when_a_slow_peer_shows_its_clock(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -151,6 +151,7 @@ async def test_petnames_strangers_and_former_members(office: Office, page: Brows
     assert (await show(anna, late.id)).mentions == ()
 
 
+@pytest.mark.slow
 async def test_a_verdict_stays_with_its_version(office: Office, page: Browser) -> None:
     anna, bruno, chiara, _ = office.people
     due = ListFilter(audience="aero", unconfirmed=True)

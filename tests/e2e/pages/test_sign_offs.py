@@ -62,6 +62,7 @@ def team(tmp_path: Path) -> Iterator[tuple[InsideNode, InsideNode, InsideNode, s
 Team = tuple[InsideNode, InsideNode, InsideNode, str]
 
 
+@pytest.mark.slow
 def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     team: Team, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

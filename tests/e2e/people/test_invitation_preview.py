@@ -34,6 +34,7 @@ def titles(node: InsideNode) -> set[str]:
     return {one["title"] for one in node.pkn("list")["items"]}
 
 
+@pytest.mark.slow
 def test_a_terminal_asks_both_sides(people: People, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     anna, guest = people
     with running(friend := InsideNode("Fritz", tmp_path)):

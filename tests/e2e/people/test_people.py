@@ -18,6 +18,7 @@ SECRET = "The walnut ledger lies under the third zinnia."
 
 
 @promised(5)
+@pytest.mark.slow
 def test_a_newcomer_who_trusts_nobody_finds_public_items_at_once(tmp_path: Path, seconds: float) -> None:
     old, new = Node("Old", tmp_path, mdns=True), Node("New", tmp_path, mdns=True)
     with running(old):

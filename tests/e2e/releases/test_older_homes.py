@@ -218,6 +218,7 @@ def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
         wait_for("the edit of a leaver's page", lambda: anna.titles("resin", "--local") == ["Glue"])
 
 
+@pytest.mark.slow
 def test_a_backup_of_schema_33_restores_the_wiki(tmp_path: Path) -> None:
     anna = Node("Anna", tmp_path)
     anna.pkn("restore", str(HOMES / "schema-33.backup"), "--yes", text="kale and leek")

@@ -204,6 +204,7 @@ def test_an_admin_who_becomes_a_reader_writes_in_his_section_no_more(tmp_path: P
         assert bruno.run("publish", "-", "--to", "board", text="# Minutes").returncode == 1
 
 
+@pytest.mark.slow
 async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
     anna, _, chiara, dario, _ = team
     async with browser_of(anna.daemon) as browser:

@@ -109,6 +109,7 @@ json_values = st.recursive(
 
 
 @given(json_values)
+@pytest.mark.slow
 def test_any_json_is_a_shape_or_a_bad_shape(value: object) -> None:
     try:
         from_json(Outer, value)

@@ -190,6 +190,7 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
             await assert_nothing_is_left(person, tmp_path)
 
 
+@pytest.mark.slow
 async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     anna: Inside, browser: Browser, tmp_path: Path, monkeypatch
 ) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.items import PublishRequest
@@ -58,6 +60,7 @@ async def test_taking_back_names_former_readers(anna: Inside, browser: Browser) 
     assert "Chiara</a> keeps it, because" in page
 
 
+@pytest.mark.slow
 async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
@@ -92,6 +95,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         assert "you are no longer in it" in (await browser.get("/"))[1]
 
 
+@pytest.mark.slow
 async def test_a_continuation_is_followed_and_begun_only_after_a_question(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:

@@ -24,6 +24,7 @@ from tests.support.wiki import CIRCLE, change, drafts, erase, page, wiki
 TEXT = "# Wifi\n\nFirst line.\n\nThe code is hunter22 today.\n\nLast line.\n"
 
 
+@pytest.mark.slow
 async def test_done_after_an_erasure_merges_three_texts(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben), browser_of(ben.daemon) as browser:
         item, typed = await page(ada, TEXT), TEXT.replace("First", "Try hunter22. First")

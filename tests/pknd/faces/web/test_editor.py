@@ -84,6 +84,7 @@ async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside
     assert "Emmer" in await titles(anna)
 
 
+@pytest.mark.slow
 async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: Path) -> None:
     for name in ("loaf.png", "passport.png"):
         (tmp_path / name).write_bytes(photo("PNG"))

@@ -286,6 +286,7 @@ async def test_a_list_goes_on_to_its_oldest_note(anna: Inside, browser: Browser)
 
 
 @pytest.mark.parametrize("text", ["", " \n", "x" * 100_000, "red \x1b[31m", "a\x00b"], ids=range(5))
+@pytest.mark.slow
 async def test_a_bad_comment_changes_nothing(anna: Inside, browser: Browser, text: str) -> None:
     item = await published(anna, "# Stall")
     status, page = await browser.send(f"/items/{item}/comments", text=text)

@@ -16,6 +16,7 @@ from tests.support.settling import settle
 from tests.support.wiki import change, page, wiki
 
 
+@pytest.mark.slow
 async def test_an_admin_sees_what_goes_before_it_is_erased(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
         item = await page(ben, "# Door\n\nRude\n")

@@ -52,6 +52,7 @@ def test_links_are_found_as_they_are_written(text: str, links: list[str]) -> Non
     ["](", "[[", "[a]: ", "](((", "`", "``", "<a ", "<code>", "{% link ", "{{< ref ", "~~~\n", "]((a)"],
 )
 @promised(5)
+@pytest.mark.slow
 def test_no_text_takes_long(seconds: float, part: str) -> None:
     began = time.process_time()
     links_of(part * 100_000)

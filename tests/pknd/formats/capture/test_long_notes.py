@@ -31,6 +31,7 @@ def captured(path: Path, text: str, encoding: str = "utf-8") -> Captured:
     ("times", "end", "audience"),
     [(1, "#private", "private"), (1, "`a #private b`", None), (4, "#private", "private"), (4, "#pay", None)],
 )
+@pytest.mark.slow
 def test_a_last_tag_counts(
     tmp_path: Path, encoding: str, name: str, times: int, end: str, audience: str | None
 ) -> None:

@@ -104,6 +104,7 @@ async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Pat
         await lists(cem, "oven.svg:board", "Rye:board")
 
 
+@pytest.mark.slow
 async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, cem):
         shown = f"![](pkn:{await picture(ben, tmp_path)})"
@@ -272,6 +273,7 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
         assert await in_team() == ["IT", "Pay"]
 
 
+@pytest.mark.slow
 async def test_copying_a_folder_again_updates_the_copies_and_keeps_the_partners_changes(
     tmp_path: Path,
 ) -> None:

@@ -80,6 +80,7 @@ async def has_secret(person):
     return bool(files_with(person.env.store.home, b"qqsesame7"))
 
 
+@pytest.mark.slow
 async def test_an_edit_that_missed_an_erasure_is_hidden_and_becomes_a_draft(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
         ann, ben, cy = people

@@ -92,6 +92,7 @@ async def test_a_reader_finds_a_whole_question_at_its_time_and_gets_no_comment(t
 
 
 @pytest.mark.parametrize("audience", AUDIENCES)
+@pytest.mark.slow
 async def test_words_go_with_their_version_but_outlast_a_new_title(tmp_path, audience):
     async with pair(tmp_path, audience) as (anna, reader):
         item, items = await spoken(anna, tmp_path, audience), anna.daemon.library.items
@@ -111,6 +112,7 @@ async def test_words_go_with_their_version_but_outlast_a_new_title(tmp_path, aud
 
 
 @pytest.mark.parametrize("audience", AUDIENCES)
+@pytest.mark.slow
 async def test_a_correction_replaces_the_words_and_a_retraction_ends_them(tmp_path, audience):
     async with pair(tmp_path, audience) as (anna, reader):
         item = await spoken(anna, tmp_path, audience)

@@ -187,6 +187,7 @@ async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path
         assert not (await circles(anna).unlink(CIRCLE)).links
 
 
+@pytest.mark.slow
 async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: Path) -> None:
     async with (
         wiki(tmp_path, "Anna", "Dario") as (anna, dario),

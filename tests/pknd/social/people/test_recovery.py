@@ -122,6 +122,7 @@ async def test_the_secret_stays_until_the_state_that_it_opened_is_on_disk(home: 
 
 
 @pytest.mark.parametrize("restarted", [False, True])
+@pytest.mark.slow
 async def test_a_newer_state_that_comes_later_takes_trust_away_again(home: Home, restarted: bool) -> None:
     old = state_of(trusted(bruno, NOW - 900), trusted(chiara, NOW - 800), time=NOW - 500)
     new = state_of(trusted(chiara, NOW - 800), time=NOW - 100, replaces=(old[0].id,))

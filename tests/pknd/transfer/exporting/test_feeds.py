@@ -99,6 +99,7 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
             assert (await exported(daemon, tmp_path / "other.xml", choice)).entries == expected, choice
 
 
+@pytest.mark.slow
 async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path) -> None:
     write_notes(tmp_path / "notes")
     async with Inside("Ann", tmp_path).running() as daemon, aiohttp.ClientSession() as reader:

@@ -37,6 +37,7 @@ async def titled(one: Inside, title: str) -> ItemDetail:
     return await seen(one.daemon, found.item)
 
 
+@pytest.mark.slow
 async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Path) -> None:
     files: dict[str, str | bytes] = {
         "rules.docx": handbook("End", PNG),
