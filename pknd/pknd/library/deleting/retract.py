@@ -44,6 +44,7 @@ from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -148,6 +149,7 @@ class Retracting:
                 for notice in notices_before(db, one.item)
                 if notice.record.author == view.me
                 and notice.record.item_id not in named
+                and not only_reads(view, notice.record.audience)
                 and not is_joint(db, view, state_of(db, notice.record.item_id))
                 and not protected_versions(db, state_of(db, notice.record.item_id), view)
             ]

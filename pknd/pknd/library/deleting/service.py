@@ -56,6 +56,7 @@ from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -68,7 +69,7 @@ from pknd.storage.store.records.states import current_version, state_of
 _TOO_MANY = "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 _CHANGE_IT = "copies that members saved, and their backups, stay; if this was a password or a key, change it"
 
-_EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because others wrote or signed there"
+_EARLIER_STAYS = "the versions from before it moved stay in pkn:{}"
 
 
 _File = tuple[AttachmentOutcome, Deletion | None]
@@ -304,10 +305,13 @@ class Deleting:
                 state = state_of(db, notice.record.item_id)
                 is_alone = notice.record.author == view.me and not is_joint(db, view, state)
                 is_alone = is_alone and not protected_versions(db, state, view)
-                if item in erased and (is_alone or is_admin(state, view)):
+                stays = _EARLIER_STAYS.format(cid_text(state.item))
+                if only_reads(view, state.circle):
+                    staying.append(f"{stays}, because you may only read there")
+                elif item in erased and (is_alone or is_admin(state, view)):
                     add(notice)
                 elif not is_alone:
-                    staying.append(_EARLIER_STAYS.format(cid_text(state.item)))
+                    staying.append(f"{stays}, because others wrote or signed there")
         return list(deletions.values()), self.retracting.plan(db, retracted, request), staying
 
     def _orphans(

@@ -18,6 +18,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WatchedRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.ids import did_key, parse_cid
@@ -422,3 +423,17 @@ async def test_a_widened_page_in_the_trash_keeps_its_earlier_item(tmp_path: Path
                 pass
             await settle()
             await refused(seen(ben, f"{old}@1"), "retracted")
+
+
+@pytest.mark.slow
+async def test_a_reader_deletes_his_public_page_that_began_in_the_team(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, _):
+        old = (await write(ben, TEXT, "team")).item
+        new = (await change_audience(ben, old, "public")).item
+        await settle()
+        await ann.social.roles.set_role("team", RoleRequest("Ben", "reader", yes=True))
+        await settle()
+        told = [one async for one in ben.library.items.retract_all(RetractRequest(items=(new,)))]
+        await settle()
+        await refused(seen(ann, new), "retracted")
+        assert f"stay in pkn:{old}, because you may only read there" in str(told)
