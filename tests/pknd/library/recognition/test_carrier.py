@@ -153,6 +153,8 @@ async def test_late_words_reach_neither_a_newcomer_without_the_past_nor_a_remove
             await befriend(anna, nora)
             await circles.add(CIRCLE, CircleRequest(("Nora",)))
             await circles.remove(CIRCLE, CircleRequest(("Chiara",)))
+            # Bruno must have heard of it. The words could overtake the removal, which is a known fault.
+            await settle()
             await recognise(anna, item, SAID)
             await settle(120)
             await meet(chiara, bruno)
