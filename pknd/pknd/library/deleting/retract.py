@@ -147,11 +147,7 @@ class Retracting:
                 _planned(db, notice)
                 for one in planned
                 for notice in notices_before(db, one.item)
-                if notice.record.author == view.me
-                and notice.record.item_id not in named
-                and not only_reads(view, notice.record.audience)
-                and not is_joint(db, view, state_of(db, notice.record.item_id))
-                and not protected_versions(db, state_of(db, notice.record.item_id), view)
+                if notice.record.item_id not in named and may_delete_alone(db, view, notice)
             ]
         )
 
@@ -373,6 +369,17 @@ def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
     """Find the newest version of an item that the user wrote."""
     own = [one for one in versions(db, item) if one.record.author == me]
     return next((one for one in own if one.head), own[0] if own else None)
+
+
+def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: Held) -> bool:
+    """Tell whether the user may delete the earlier item of a notice without an admin's right."""
+    state = state_of(db, notice.record.item_id)
+    return (
+        notice.record.author == view.me
+        and not only_reads(view, state.circle)
+        and not is_joint(db, view, state)
+        and not protected_versions(db, state, view)
+    )
 
 
 def _planned(db: sqlite3.Connection, held: Held) -> Retractable:

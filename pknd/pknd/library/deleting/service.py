@@ -34,7 +34,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.erasing import Deletion, Erasing
-from pknd.library.deleting.losses import losses_of, protected_versions
+from pknd.library.deleting.losses import losses_of
 from pknd.library.deleting.plans import (
     Act,
     Erasure,
@@ -46,7 +46,13 @@ from pknd.library.deleting.plans import (
     plan_deletion,
 )
 from pknd.library.deleting.recent_words import RecentWords
-from pknd.library.deleting.retract import Retractable, Retracting, check_whole, items_from_files
+from pknd.library.deleting.retract import (
+    Retractable,
+    Retracting,
+    check_whole,
+    items_from_files,
+    may_delete_alone,
+)
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.gate import Along
@@ -303,8 +309,7 @@ class Deleting:
         for item in (*erased, *others):
             for notice in notices_before(db, item):
                 state = state_of(db, notice.record.item_id)
-                is_alone = notice.record.author == view.me and not is_joint(db, view, state)
-                is_alone = is_alone and not protected_versions(db, state, view)
+                is_alone = may_delete_alone(db, view, notice)
                 stays = _EARLIER_STAYS.format(cid_text(state.item))
                 if only_reads(view, state.circle):
                     staying.append(f"{stays}, because you may only read there")
