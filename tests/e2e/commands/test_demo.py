@@ -51,10 +51,8 @@ def steps_of(output: str) -> dict[str, str]:
 def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     # In this form the demo is a fork, and so are its commands and daemons.
     program = f"import runpy; runpy.run_path({str(DEMO)!r}, run_name='__main__')"
-    command, environment = (
-        [sys.executable, "-P", "-c", program, *arguments],
-        {**os.environ, "TMPDIR": str(folder)},
-    )
+    command = [sys.executable, "-P", "-c", program, *arguments]
+    environment = {**os.environ, "TMPDIR": str(folder)}
     with subprocess.Popen(command, env=environment, stdout=PIPE, stderr=PIPE, text=True) as demo:
         try:
             printed = demo.communicate(timeout=MOST_SECONDS)
