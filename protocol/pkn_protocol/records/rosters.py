@@ -113,6 +113,11 @@ class NamedCircle:
     def name(self) -> str:
         return self.last.name
 
+    @property
+    def writing_tag(self) -> bytes:
+        """The epoch to write under."""
+        return self.last.tag
+
     @cached_property
     def members(self) -> frozenset[AuthorId]:
         """The people beside the owner."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import AuthorId, ShortId
+from pkn_protocol.records.ids import AuthorId, ShortId, short_id
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.effects import ReadRecords, RecordsRead, Reply, Send
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, Meeting, RecordFacts
+from pkn_protocol.sync.facts import PUBLIC_SCOPE, Circles, Meeting, RecordFacts
 from pkn_protocol.sync.outbox import Outbox
 
 
@@ -40,10 +40,15 @@ class Upload:
         self._pushes[number] = (author, hops)
         self._out.put(ReadRecords(self._out.conn, number, (), ((author, shorts),), False, self._scopes))
 
-    def push(self, records: Iterable[RecordFacts], hops: int) -> None:
+    def push(self, records: Iterable[RecordFacts], hops: int, circles: Circles) -> None:
         """Push the new records that the peer wants and may read."""
         for hashed, found in self._agreement.wanted_there(records).items():
-            self._push(hashed, [record.block for record in found], hops)
+            ended = {one.scope for one in found if one.scope in circles and circles[one.scope].ended}
+            self._push(hashed, [one.block for one in found if one.scope not in ended], hops)
+            if ended:
+                # Only the store knows which of these must not overtake a removal (SPEC, Recognised words).
+                shorts = tuple(short_id(one.id) for one in found if one.scope in ended)
+                self.push_stored(found[0].author, shorts, hops)
 
     def records_read(self, number: int, read: RecordsRead) -> None:
         """Send what was read, as a push or as replies."""

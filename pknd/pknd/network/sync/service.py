@@ -384,8 +384,8 @@ class Sync:
             case e.Compute():
                 return await asyncio.to_thread(effect.run)
             case e.ReadRecords(number=number):
-                passed_on = peer.passed_on(number)
-                return e.RecordsRead(*await read(lambda db: read_records(db, effect, passed_on)))
+                person, passed_on = peer.connection.peer.author, peer.passed_on(number)
+                return e.RecordsRead(*await read(lambda db: read_records(db, effect, person, passed_on)))
             case e.Place(ids=ids):
                 return e.Placed(await read(lambda db: places_of(db, ids)))
             case e.LookUpShorts(author=author, shorts=shorts):
@@ -586,13 +586,15 @@ class Sync:
                 if due := view.due.get(circle.id):
                     members, former = members - due, former | due
                 owner = circle.owner if circle.owner in view.members(circle.id) else view.me
-                found[tag] = Circle(epoch.key, owner, members, open=True, former=former)
+                ended = tag != circle.writing_tag
+                found[tag] = Circle(epoch.key, owner, members, open=True, former=former, ended=ended)
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
                 found[tag] = Circle(epoch.key, epoch.author, None if member is None else frozenset({member}))
             else:
                 # Private items, and those of circles that the user has left, are for own devices alone.
-                found[tag] = Circle(epoch.key, view.me, frozenset(), open=epoch.circle != PRIVATE)
+                is_left = epoch.circle != PRIVATE
+                found[tag] = Circle(epoch.key, view.me, frozenset(), open=is_left, ended=is_left)
         return found
 
 

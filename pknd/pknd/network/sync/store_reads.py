@@ -10,12 +10,15 @@ from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.records.model import Grant, Record, Sealed
+from pkn_protocol.records.recognised import MARK
 from pkn_protocol.sync.effects import ReadRecords
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
 from pknd.storage.store.records.lookup import Travelling, of_shorts, travelling
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.row_feed import RowFeed
 from pknd.storage.store.records.sums import PeriodRow, ids_of_row, is_uneven, sums_at
+from pknd.storage.store.rows import select_found
+from pknd.storage.store.social.teams import known_circle
 
 MANY_AUTHORS = 1000
 """For more of them going through all sums costs less than a question each."""
@@ -73,15 +76,16 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
 
 
 def read_records(
-    db: sqlite3.Connection, wanted: ReadRecords, passed_on: PassedOn
+    db: sqlite3.Connection, wanted: ReadRecords, peer: AuthorId, passed_on: PassedOn
 ) -> tuple[list[bytes], list[Cid]]:
     """Blocks, and the whole ids that are missing; what may not be seen is missing like what is not held."""
     blocks: dict[bytes, None] = {}
     missing: list[Cid] = []
     named = [(cid, travelling(db, cid)) for cid in wanted.ids]
     named += [one for author, shorts in wanted.named for one in of_shorts(db, author, shorts)]
+    early = _early_words(db, [cid for cid, held in named if held and held.scope], peer, wanted.scopes)
     for place, (cid, held) in enumerate(named):
-        found = _givable(db, cid, held, wanted.scopes)
+        found = None if cid in early else _givable(db, cid, held, wanted.scopes)
         given = [] if found is None else [*(_device_blocks(db, cid) if wanted.devices else ()), found]
         if place < len(wanted.ids):
             given = passed_on(db, cid, given)
@@ -128,6 +132,33 @@ def _without(
         if cid in refused:
             total = total.without_id(cid)
     return total
+
+
+def _early_words(
+    db: sqlite3.Connection, sealed: Sequence[Cid], peer: AuthorId, proven: Collection[bytes]
+) -> set[Cid]:
+    """Find the recognised words in named circles of which the peer has yet to prove a key.
+
+    Such a peer may not know of a removal, and would pass words under an older key on to the removed person.
+    The keys are read with the words, since the connections learn of a change later.
+    """
+
+    def lacks_key(audience: str) -> bool:
+        circle = known_circle(db, audience)
+        # A removed person lacks the newer keys. The devices of a user who is out have all.
+        return circle is not None and any(
+            tag not in proven for tag in circle.readable_by(peer) or circle.epochs
+        )
+
+    parts = select_found(
+        db,
+        "SELECT outside.id, opened.audience FROM found CROSS JOIN record AS outside ON outside.id = column1"
+        " CROSS JOIN record AS opened ON opened.rowid = outside.inner WHERE +opened.mark = ?",
+        [(one,) for one in sealed],
+        MARK,
+    )
+    behind = set(filter(lacks_key, {audience for _, audience in parts}))
+    return {cid for cid, audience in parts if audience in behind}
 
 
 def _givable(

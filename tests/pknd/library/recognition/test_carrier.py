@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -18,15 +19,20 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, Part
 from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import word_drafts
+from pknd.network.sync.changes import ChangeExchange
+from pknd.network.sync.grants import GrantKeeper
 from pknd.storage.store.records.states import current_version
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import change_audience
+from tests.support.harness import running, wait_for
 from tests.support.inside import Inside
+from tests.support.inside_node import Background, InsideNode
 from tests.support.links import on_disk
 from tests.support.machines import another_machine, befriend, join, key, meet
 from tests.support.media_files import pdf
 from tests.support.page import browser_of
 from tests.support.recognition import hits, publish, recognise, recording, scan, shown
+from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE, Member, wiki
@@ -153,8 +159,6 @@ async def test_late_words_reach_neither_a_newcomer_without_the_past_nor_a_remove
             await befriend(anna, nora)
             await circles.add(CIRCLE, CircleRequest(("Nora",)))
             await circles.remove(CIRCLE, CircleRequest(("Chiara",)))
-            # Bruno must have heard of it. The words could overtake the removal, which is a known fault.
-            await settle()
             await recognise(anna, item, SAID)
             await settle(120)
             await meet(chiara, bruno)
@@ -169,6 +173,85 @@ async def test_late_words_reach_neither_a_newcomer_without_the_past_nor_a_remove
             await anna.daemon.library.items.edit(item, EditRequest(title="Balancing"))
             await settle()
             assert await found(nora, "ciao") == [(item, 780)] and not on_disk(chiara, b"zorblat")
+
+
+def delay_keys(monkeypatch: pytest.MonkeyPatch, person: Inside) -> asyncio.Event:
+    """Let a machine take the grants and changes of its peers only once the returned event is set."""
+    allowed = asyncio.Event()
+
+    def delayed(take):
+        async def later(taker, *given, **more):
+            if taker._env is person.env:
+                await allowed.wait()
+            return await take(taker, *given, **more)
+
+        return later
+
+    monkeypatch.setattr(GrantKeeper, "take", delayed(GrantKeeper.take))
+    monkeypatch.setattr(ChangeExchange, "_take", delayed(ChangeExchange._take))
+    return allowed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_log", [False, True])
+@pytest.mark.parametrize("was_away", [False, True])
+async def test_late_words_never_overtake_a_removal(tmp_path, monkeypatch, has_log, was_away):
+    async with wiki(tmp_path, "Anna", "Bruno", "Chiara", "Dora") as (anna, bruno, chiara, dora):
+        circles, nora = anna.daemon.social.circles, Member("Nora", tmp_path)
+        if has_log:
+            await circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+        item, draft = [await publish(anna, recording(tmp_path), CIRCLE) for _ in range(2)]
+        async with nora.running():
+            await befriend(anna, nora)
+            await circles.add(CIRCLE, CircleRequest(("Nora",)))
+            await settle()
+        await meet(dora, chiara)
+        await meet(dora, bruno)
+        await settle()
+        dora_hears, chiara_hears = (delay_keys(monkeypatch, one) for one in (dora, chiara))
+        if was_away:
+            await dora.stop()
+        await circles.remove(CIRCLE, CircleRequest(("Chiara",)))
+        await recognise(anna, item, SAID)
+        await anna.daemon.library.items.retract(draft)
+        await settle()
+        if was_away:
+            await anna.stop()
+            await dora.start()
+            await meet(dora, chiara)
+            await meet(dora, bruno)
+            await settle()
+        assert await found(bruno, "zorblat") == [(item, 750)]
+        assert not on_disk(chiara, b"zorblat") and not has_words(dora)
+        # Other records under the old key do not wait.
+        assert len(rows(dora, "SELECT id FROM record WHERE kind = 'file'")) == 1
+
+        dora_hears.set()
+        await settle()
+        assert await found(dora, "zorblat") == [(item, 750)] and not on_disk(chiara, b"zorblat")
+        chiara_hears.set()
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("has_log", [False, True])
+def test_late_words_reach_a_member_on_0_5(tmp_path, has_log):
+    anna, old = InsideNode("Anna", tmp_path), ReleasedNode("Olga", tmp_path, "0.5.0")
+    with running(anna), running(old), running(chiara := InsideNode("Chiara", tmp_path)):
+        anna.pkn("team", "new", CIRCLE)
+        for guest in (old, chiara):
+            guest.pkn("join", anna.pkn("invite", "--team", CIRCLE)["invitation"])
+        if has_log:
+            anna.pkn("team", "admin", CIRCLE, "Olga", "--yes")
+        item = anna.pkn("publish", str(recording(tmp_path)), "--to", CIRCLE)["item"]
+        with running(nora := InsideNode("Nora", tmp_path)):
+            Background.current().run(befriend(anna.inside, nora.inside))
+            anna.pkn("team", "add", CIRCLE, "Nora")
+        anna.pkn("team", "remove", CIRCLE, "Chiara", "--yes")
+        Background.current().run(recognise(anna.inside, item, SAID))
+        wait_for("the file by its words", lambda: bool(old.query("zorblat", "--local")))
+        assert len(rows(anna.inside, "SELECT scope FROM record WHERE kind = 'file' OR mark = 'words'")) == 1
+        assert not on_disk(chiara.inside, b"zorblat")
 
 
 @pytest.mark.slow
