@@ -137,7 +137,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     ).fetchall()
     if not found and (later := _without_first(db, low, high)) is not None:
         return later if number is None else _numbered(db, later, number)
-    if not found and retracted and (new := new_item_within(db, low, high, shown_item_of)) is not None:
+    if not found and retracted and (new := new_item_within(db, low, high)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was deleted, and a new copy took its place", step)
     if not found and retracted:
@@ -233,13 +233,9 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
 
 
 def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
-    new = (
-        new_item_within(db, low, high, shown_item_of)
-        if not found
-        else shown_item_of(db, found[0])
-        if len(found) == 1
-        else None
-    )
+    if len(found) > 1:
+        return None
+    new = shown_item_of(db, found[0]) if found else new_item_within(db, low, high)
     return None if new is None else current_version(db, new)
 
 

@@ -31,7 +31,7 @@ from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.storage.store.news.arrivals import Came
-from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.audience_changes import shown_item_of
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.kept_copies import copy_of
 from pknd.storage.store.records.late_versions import is_concealed, is_late
@@ -95,7 +95,7 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
 
     For example, "erased" becomes "moved" once the item's copy for another audience has arrived.
     """
-    if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
+    if event in (ERASED, TRASHED) and (new := shown_item_of(db, state.item)) is not None:
         return MOVED, new
     if event == ERASED and state.ended == ENDED_MOVED:
         return MOVED_AWAY, state.item

@@ -32,7 +32,7 @@ from pknd.storage.store.news.watched import (
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import shown_item_of
+from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.folder_settings import split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import key_path
@@ -136,7 +136,7 @@ class Watching:
         left = departures(db, view.me) if rows else {}
         for row in rows:
             item, tree = row.target.item, row.target.tree
-            circle = state_of(db, shown_item_of(db, item) or item).circle if left and item else tree
+            circle = state_of(db, present_id(db, item)).circle if left and item else tree
             # A later watch is from a machine that knows of the user's return.
             if circle in left and left[circle] >= row.made:
                 found.append((row, None))
@@ -223,7 +223,7 @@ def _shown(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, now: int) 
     """Describe a watch; None if its page or folder is gone."""
     target = row.target
     if target.item is not None:
-        state = state_of(db, shown_item_of(db, target.item) or target.item)
+        state = state_of(db, present_id(db, target.item))
         if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)

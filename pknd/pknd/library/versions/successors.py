@@ -36,7 +36,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
             raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{text!r} is no version", "edit it again") from None
         held = get(db, cid)
         if held is None or not held.record.is_item or held.record.item_id != item:
-            if new_item_within(db, cid, cid, shown_item_of) == item or (
+            if new_item_within(db, cid, cid) == item or (
                 held and shown_item_of(db, held.record.item_id) == item
             ):
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})

@@ -15,7 +15,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.news import WatchedRequest
+from pkn_protocol.control.news import MOVED, WatchedRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
@@ -399,6 +399,28 @@ async def test_an_old_link_leads_into_the_trash_for_those_who_have_the_moved_pag
             assert (await seen(ben, old)).ended == "moved"
         await ann.library.items.edit(old, EditRequest(restore=True))
         assert (await seen(ann, new)).trashed is None
+
+
+@pytest.mark.slow
+async def test_news_favourites_and_links_follow_a_moved_page_into_the_trash(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, _):
+        await ann.social.circles.add("board", CircleRequest(("Ben",)))
+        await ann.social.circles.add("team", CircleRequest(("Cem",)))
+        await settle()
+        old = (await write(ben, "# Budget\n\nFigures.", "team", kind=Kind.PAGE)).item
+        linking = (await write(ben, "# Plan\n\nSee [[Budget]].", "team", kind=Kind.PAGE)).item
+        await ben.library.shelf.star(old, wanted=True)
+        await settle()
+        done = await ann.library.readers.change(old, ReadersRequest("board", confirmed=True, others=True))
+        assert done.published is not None
+        new = done.published.item
+        await settle()
+        await ann.library.items.retract(new, trash=True)
+        await settle()
+        lines = (await ben.library.news.news(limit=9, bundled=False)).lines
+        assert {(one.item.item, one.event) for one in lines} == {(new, MOVED), (new, "trashed")}
+        assert (await ben.library.shelf.marks(new)).favourite
+        assert (await seen(ben, linking)).targets == {"[[Budget]]": new}
 
 
 @pytest.mark.slow

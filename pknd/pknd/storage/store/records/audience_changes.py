@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from pkn_protocol.records.codec import decode_record
@@ -43,7 +43,8 @@ def shown_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
 
 
 def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
-    return new_item_of(db, item) or item
+    """Follow an item's moves, also into the trash."""
+    return shown_item_of(db, item) or item
 
 
 def present_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
@@ -53,19 +54,14 @@ def present_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
     return found | {old: present_id(db, old) for (old,) in select_found(db, named, [(one,) for one in found])}
 
 
-def new_item_within(
-    db: sqlite3.Connection,
-    low: bytes,
-    high: bytes,
-    follow: Callable[[sqlite3.Connection, Cid], Cid | None] = new_item_of,
-) -> Cid | None:
+def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
     """Find the replacement of the one item in a range of ids. A retracted version stands for its item."""
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
         (low, high),
     )
-    found = {new for (old,) in rows.fetchall() if (new := follow(db, old))}
+    found = {new for (old,) in rows.fetchall() if (new := shown_item_of(db, old))}
     return found.pop() if len(found) == 1 else None
 
 
