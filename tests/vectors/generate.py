@@ -17,6 +17,7 @@ import nacl.bindings
 from pkn_protocol.records.cbor import CidLink, Value, encode
 from pkn_protocol.records.circles import (
     EpochKey,
+    bare_key_proof,
     grant_bodies,
     membership_proof,
     open_circle_proof,
@@ -480,6 +481,7 @@ def circle_vectors() -> Json:
         "named_grant": signed("grant", body, extra={"roster": roster}).block.hex(),
         "named_audience": named_circle(grant.author, "garden"),
         "named_proof": open_circle_proof(epoch, bytes(32), b"client").hex(),
+        "bare_proof": bare_key_proof(epoch, bytes(32), b"client").hex(),
         "member_seed": MEMBER.seed.hex(),
         "payload_key": key.hex(),
         "chunk_0": chunk.hex(),

@@ -29,6 +29,7 @@ _COMMIT_PERSON = b"pkn commitment 1"
 _EARLIER_PERSON = b"pkn earlier    1"
 _MEMBER_PERSON = b"pkn membership 1"
 _OPEN_PERSON = b"pkn membership 2"
+_BARE_PERSON = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
 """Of a grant: the circle's name, where it is not `trusted`."""
@@ -236,6 +237,11 @@ def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
     Programs before named circles do not show it.
     """
     return _keyed(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PERSON)
+
+
+def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
+    """Show an own device that a named circle's key is held without the change or roster that names it."""
+    return _keyed(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PERSON)
 
 
 def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:

@@ -113,11 +113,6 @@ class NamedCircle:
     def name(self) -> str:
         return self.last.name
 
-    @property
-    def writing_tag(self) -> bytes:
-        """The epoch to write under."""
-        return self.last.tag
-
     @cached_property
     def members(self) -> frozenset[AuthorId]:
         """The people beside the owner."""
@@ -143,6 +138,10 @@ class NamedCircle:
         """List the tags of the epochs, without those of a deleted circle of this name."""
         numbered = sorted((number, tag) for tag, number in self.epochs.items())
         return [tag for number, tag in numbered if number >= self.last.start]
+
+    def has_ended(self, tag: bytes) -> bool:
+        """Tell whether an epoch may be from before a change of members."""
+        return self.is_forked or tag != self.last.tag
 
     def has_past(self, person: AuthorId) -> bool:
         return person in self.people and self.last.members.get(person, 0) <= self.last.start

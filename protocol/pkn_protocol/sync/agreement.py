@@ -9,7 +9,7 @@ from pkn_protocol.channel.handshake import CLIENT, SERVER
 from pkn_protocol.channel.messages import MOST_PROOFS, Want
 from pkn_protocol.channel.messages import Circles as CirclesShown
 from pkn_protocol.reconciliation.sums import period_of
-from pkn_protocol.records.circles import membership_proof, open_circle_proof
+from pkn_protocol.records.circles import bare_key_proof, membership_proof, open_circle_proof
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.sync.facts import (
     PUBLIC_SCOPE,
@@ -51,6 +51,8 @@ class Agreement:
         self.number = 0
         self.peer = PeerWant()
         self.proven: frozenset[bytes] = frozenset()
+        self.bare: frozenset[bytes] = frozenset()
+        """The proven keys that the peer holds without knowing who is in their epochs."""
         self._shown: tuple[bytes, ...] = ()
         self._shown_there: frozenset[bytes] = frozenset()
         self._owners: Mapping[bytes, AuthorId] = {}
@@ -105,6 +107,7 @@ class Agreement:
         shared = [circle for circle in circles.values() if circle.may_include(self._meeting.author)]
         found = [membership_proof(circle.key, transcript, role) for circle in shared]
         found += [open_circle_proof(circle.key, transcript, role) for circle in shared if circle.open]
+        found += [bare_key_proof(circle.key, transcript, role) for circle in shared if circle.bare]
         proofs = tuple(sorted(found))
         if not proofs or proofs == self._shown:
             return None
@@ -132,8 +135,13 @@ class Agreement:
             for tag, circle in shared.items()
             if tag not in self.proven and membership_proof(circle.key, transcript, role) in self._shown_there
         }
-        before = self._open
+        before, bare_before = self._open, self.bare
         self.proven |= proven
+        self.bare = frozenset(
+            tag
+            for tag, one in shared.items()
+            if bare_key_proof(one.key, transcript, role) in self._shown_there
+        )
         self._open = frozenset(
             tag
             for tag, circle in shared.items()
@@ -144,7 +152,7 @@ class Agreement:
         self._owners = {tag: circles[tag].owner for tag in self.proven - self._open if tag in circles}
         if proven or self._open != before:
             self._queries.clear()
-        return bool(proven) or self._open != before
+        return bool(proven) or self._open != before or self.bare != bare_before
 
     def lacks_key(self, circles: Circles) -> bool:
         """Tell whether the peer has not proven an epoch of one of its open circles."""

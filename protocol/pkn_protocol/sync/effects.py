@@ -106,7 +106,7 @@ class Compute:
 class ReadRecords:
     """A read of records in the peer's scopes; answered with `RecordsRead`.
 
-    `devices` adds the authors' `device` records.
+    `devices` adds the authors' `device` records. `bare` are the scopes of which the peer has only the key.
     """
 
     conn: ConnectionId
@@ -115,6 +115,7 @@ class ReadRecords:
     named: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...]
     devices: bool
     scopes: frozenset[bytes]
+    bare: frozenset[bytes] = frozenset()
 
 
 @value_class

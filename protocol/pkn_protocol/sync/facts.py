@@ -67,8 +67,8 @@ class Circle:
     """An epoch of a circle whose key is known here, and the circle's owner.
 
     `members`: all beside the owner, None if only the owner knows them. In an `open` circle every member
-    writes, so that members want each other's records, and those of `former` members. An `ended` epoch is not
-    the one to write under.
+    writes, so that members want each other's records, and those of `former` members. An `ended` epoch may
+    be from before a change of members. A `bare` key came from an own device, without that change.
     """
 
     key: EpochKey
@@ -77,6 +77,7 @@ class Circle:
     open: bool = False
     former: frozenset[AuthorId] = frozenset()
     ended: bool = False
+    bare: bool = False
 
     def may_include(self, author: AuthorId) -> bool:
         """Tell whether a person can hold the key."""

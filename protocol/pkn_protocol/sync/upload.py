@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import AuthorId, ShortId, short_id
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.effects import ReadRecords, RecordsRead, Reply, Send
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, Circles, Meeting, RecordFacts
@@ -30,15 +30,14 @@ class Upload:
             author = self._agreement.author_of(part.author)
             if author is not None:
                 named.append((author, part.shorts))
-        conn = self._out.conn
-        self._out.put(ReadRecords(conn, number, fetch.ids, tuple(named), fetch.devices, self._scopes))
+        self._read(number, fetch.ids, tuple(named), devices=fetch.devices)
 
     def push_stored(self, author: AuthorId, shorts: tuple[ShortId, ...], hops: int) -> None:
         """Read records of an author and push them."""
         # The peer's own requests have positive numbers.
         number = -self._out.number()
         self._pushes[number] = (author, hops)
-        self._out.put(ReadRecords(self._out.conn, number, (), ((author, shorts),), False, self._scopes))
+        self._read(number, (), ((author, shorts),), devices=False)
 
     def push(self, records: Iterable[RecordFacts], hops: int, circles: Circles) -> None:
         """Push the new records that the peer wants and may read."""
@@ -64,9 +63,16 @@ class Upload:
             missing = tuple(read.missing[: m.MOST_FETCHED]) if last else ()
             self._out.put(Reply(self._out.conn, number, m.Records(part, missing, more=not last)))
 
-    @property
-    def _scopes(self) -> frozenset[bytes]:
-        return frozenset({PUBLIC_SCOPE}) | self._agreement.proven
+    def _read(
+        self,
+        number: int,
+        ids: tuple[Cid, ...],
+        named: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...],
+        *,
+        devices: bool,
+    ) -> None:
+        scopes = self._agreement.proven | {PUBLIC_SCOPE}
+        self._out.put(ReadRecords(self._out.conn, number, ids, named, devices, scopes, self._agreement.bare))
 
     def _push(self, hashed: bytes, blocks: Sequence[bytes], hops: int) -> None:
         for part in in_parts(blocks):

@@ -162,6 +162,9 @@ class Team:
         keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
         return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
 
+    def has_ended(self, tag: bytes) -> bool:
+        return tag != self.writing_tag
+
     def role_of(self, person: AuthorId) -> str:
         """Name the role of a member."""
         return ADMIN if person in self.admins else READER if person in self.readers else WRITER

@@ -58,6 +58,7 @@ from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.row_feed import RowNews
 from pknd.storage.store.social.acquaintances import note_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
+from pknd.storage.store.social.teams import known_circles
 
 REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
@@ -527,13 +528,14 @@ class Sync:
     async def _refresh(self) -> None:
         """Tell the machine of people, circles and floors as they are now."""
 
-        def work(db: sqlite3.Connection) -> tuple[list[Epoch], dict[AuthorId, Floor]]:
-            return epochs(db), {author: (f.time, f.id) for author, f in floors(db).items()}
+        def work(db: sqlite3.Connection) -> tuple[list[Epoch], set[bytes], dict[AuthorId, Floor]]:
+            in_circles = {tag for circle in known_circles(db).values() for tag in circle.epochs}
+            return epochs(db), in_circles, {author: (f.time, f.id) for author, f in floors(db).items()}
 
         async with self._refreshing:
             await self._apply_departures()
-            known, self._floors = await self._env.store.read(work)
-            self._tell(known)
+            known, in_circles, self._floors = await self._env.store.read(work)
+            self._tell(known, in_circles)
 
     async def _apply_departures(self) -> None:
         store, view = self._env.store, self._people.view
@@ -551,11 +553,11 @@ class Sync:
                 # No record can be stored either; the next change looks at them again.
                 log.failure("sync.departures_not_applied", error)
 
-    def _tell(self, known: Sequence[Epoch]) -> None:
+    def _tell(self, known: Sequence[Epoch], in_circles: Collection[bytes]) -> None:
         self._epochs = {epoch.key.tag: epoch for epoch in known}
         view = self._people.view
         now = self._env.now()
-        circles = self._circles()
+        circles = self._circles(in_circles)
         self._shut_out(circles)
         self._do(self._node.circles_changed(circles, now))
         self.shares.end_pauses()
@@ -574,7 +576,8 @@ class Sync:
             elif any(self._node.may_see(peer.conn, tag) for tag in closed):
                 peer.put(e.Close(peer.conn, CloseCode.GOING_AWAY, "connecting again"))
 
-    def _circles(self) -> Circles:
+    def _circles(self, in_circles: Collection[bytes]) -> Circles:
+        """Describe the held epochs. `in_circles` are those that a stored circle names, also a left one."""
         view = self._people.view
         # A removed founder may name the epochs of a team in another roster.
         circles = sorted(view.circles.values(), key=lambda one: one.id in view.teams)
@@ -586,15 +589,16 @@ class Sync:
                 if due := view.due.get(circle.id):
                     members, former = members - due, former | due
                 owner = circle.owner if circle.owner in view.members(circle.id) else view.me
-                ended = tag != circle.writing_tag
+                ended = circle.has_ended(tag)
                 found[tag] = Circle(epoch.key, owner, members, open=True, former=former, ended=ended)
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
                 found[tag] = Circle(epoch.key, epoch.author, None if member is None else frozenset({member}))
             else:
                 # Private items, and those of circles that the user has left, are for own devices alone.
-                is_left = epoch.circle != PRIVATE
-                found[tag] = Circle(epoch.key, view.me, frozenset(), open=is_left, ended=is_left)
+                is_named = epoch.circle != PRIVATE
+                bare = is_named and (epoch.circle in view.circles or tag not in in_circles)
+                found[tag] = Circle(epoch.key, view.me, frozenset(), open=is_named, ended=is_named, bare=bare)
         return found
 
 

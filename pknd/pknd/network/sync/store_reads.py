@@ -83,7 +83,8 @@ def read_records(
     missing: list[Cid] = []
     named = [(cid, travelling(db, cid)) for cid in wanted.ids]
     named += [one for author, shorts in wanted.named for one in of_shorts(db, author, shorts)]
-    early = _early_words(db, [cid for cid, held in named if held and held.scope], peer, wanted.scopes)
+    sealed = [cid for cid, held in named if held and held.scope]
+    early = _early_words(db, sealed, peer, wanted.scopes - wanted.bare)
     for place, (cid, held) in enumerate(named):
         found = None if cid in early else _givable(db, cid, held, wanted.scopes)
         given = [] if found is None else [*(_device_blocks(db, cid) if wanted.devices else ()), found]

@@ -92,7 +92,7 @@ class RosterMembership:
         return TeamMembership(writer.team)
 
     def key(self, db: Connection) -> EpochKey | None:
-        return stored_key(db, self.circle.writing_tag)
+        return stored_key(db, self.circle.last.tag)
 
     last_key = key
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
 import pypdfium2  # type: ignore[import-untyped]
@@ -230,6 +230,50 @@ async def test_late_words_never_overtake_a_removal(tmp_path, monkeypatch, has_lo
         await settle()
         assert await found(dora, "zorblat") == [(item, 750)] and not on_disk(chiara, b"zorblat")
         chiara_hears.set()
+
+
+@pytest.mark.slow
+async def test_late_words_wait_for_an_own_device_that_has_only_the_new_key(tmp_path, monkeypatch):
+    async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as (anna, _, chiara), AsyncExitStack() as stack:
+        circles, nora = anna.daemon.social.circles, Member("Nora", tmp_path)
+        await circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+        item = await publish(anna, recording(tmp_path), CIRCLE)
+        async with nora.running():
+            await befriend(anna, nora)
+            await circles.add(CIRCLE, CircleRequest(("Nora",)))
+            await settle()
+        await join(laptop := another_machine(anna), anna)
+        await stack.enter_async_context(laptop.running())
+        await meet(laptop, anna)
+        await settle()
+        laptop_hears, chiara_hears = (delay_keys(monkeypatch, one) for one in (laptop, chiara))
+        await circles.remove(CIRCLE, CircleRequest(("Chiara",)))
+        await recognise(anna, item, SAID)
+        await meet(laptop, chiara)
+        await settle()
+        assert rows(laptop, "SELECT tag FROM epoch") >= rows(anna, "SELECT tag FROM circle_key")
+        assert not on_disk(chiara, b"zorblat") and not has_words(laptop)
+
+        laptop_hears.set()
+        await settle()
+        assert await found(laptop, "zorblat") == [(item, 750)] and not on_disk(chiara, b"zorblat")
+        chiara_hears.set()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_log", [False, True])
+async def test_a_removed_persons_new_device_gets_the_words_that_she_had(tmp_path, has_log):
+    async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as (anna, _, chiara):
+        if has_log:
+            await anna.daemon.social.circles.admin(CIRCLE, CircleRequest(("Bruno",), yes=True))
+        await spoken(anna, tmp_path, CIRCLE)
+        await anna.daemon.social.circles.remove(CIRCLE, CircleRequest(("Chiara",)))
+        await settle()
+        await join(laptop := another_machine(chiara), chiara)
+        async with laptop.running():
+            await meet(laptop, chiara)
+            await settle()
+            assert has_words(laptop)
 
 
 @pytest.mark.slow
