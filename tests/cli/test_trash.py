@@ -37,7 +37,7 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
 
         assert ann.run("retract", door, gate, "--trash").stdout.count("put into the trash") == 2
         assert "Gate" in ann.run("list", "--trash", "--circle", "aero").stdout
-        assert [one["item"] for one in ann.pkn("retract", "--undo", door, gate)["items"]] == [door, gate]
+        assert [one["item"] for one in ann.pkn("retract", "--undo", door, "gate")["items"]] == [door, gate]
         assert ann.pkn("list", "--trash")["items"] == []
 
         assert "--erase --others" in ann.run("retract", door, "--erase", "--yes").stderr

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 
 import click
@@ -42,10 +43,12 @@ from pkn_protocol.control.items import (
     ShowOptions,
 )
 from pkn_protocol.control.references import without_address
+from pkn_protocol.control.summaries import ITEMS, ItemSummary, ListFilter
 from pkn_protocol.control.work import RETRACTED, RetractRequest, RetractSummary
 from pkn_system import system
 
 _COMMENT_COLUMNS = 60
+_MOST_IN_TRASH = 1000
 _QUESTIONS = {
     "trashed": "Put it into the trash?",
     "taken-back": "Take your versions back?",
@@ -243,8 +246,18 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     return replace(asked, items=tuple(one.id for one in shown), paths=(), last_import=False, anyway=anyway)
 
 
+def _trashed(item: str, trash: Sequence[ItemSummary]) -> str:
+    """Turn a title into a reference. The daemon knows titles only outside the trash."""
+    same = [one.item for one in trash if one.title.casefold() == item.casefold()]
+    if same[1:]:
+        problem = f"{len(same)} pages or files in the trash have the title {item!r}"
+        raise Failure(ErrorCode.AMBIGUOUS, problem, f"type a reference from {typed('list --trash')}")
+    return same[0] if same else item
+
+
 def _undo(app: App, items: tuple[str, ...]) -> None:
-    details = (app.client.call(ITEM.of(item), ShowOptions(fetch=False)) for item in items)
+    trash = app.client.call(ITEMS, ListFilter(trash=True, limit=_MOST_IN_TRASH)).items
+    details = (app.client.call(ITEM.of(_trashed(item, trash)), ShowOptions(fetch=False)) for item in items)
     found = {one.item: one for one in details}
     for one in found.values():
         if one.trashed is None:
