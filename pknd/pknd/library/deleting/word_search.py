@@ -35,7 +35,7 @@ _MOST_HITS = 200
 """Limit on the lines that are shown of one page."""
 _REASONS = {
     INSIDE_WORDS: "the letters stay inside longer words, in {titles}",
-    ELSEWHERE: "the words stay in the {place}, in {titles}; an admin of it can erase them there",
+    ELSEWHERE: "the words stay in the {place}, in {titles}; erase them there too, or ask an admin of it",
     NOT_CLEANED: "the words are still in {titles}",
 }
 
