@@ -152,7 +152,7 @@ class _Tools:
             "text": text[:_TEXT_CHARS],
             "whole": is_whole and len(text) <= _TEXT_CHARS,
             **({"missing_text": missing} if missing else {}),
-            **({"recognised_by_a_program": True} if item.recognised else {}),
+            **({"recognised_by_a_program": True} if item.recognised and not item.heard else {}),
             **_unshown(item),
             "comments": [
                 {"by": one.author_name, "by_user": one.own, "text": one.text, "date": date(one.time)}

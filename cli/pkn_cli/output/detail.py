@@ -66,6 +66,8 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
                 yield ""
             yield line
     yield from _spoken_lines(item.spoken)
+    if item.heard:
+        yield from ("", dim("Recognised words:"), *_spoken_lines(item.heard))
     if item.recognised:
         yield from ("", dim("(a program recognised words in this file, so some may be wrong)"))
     if item.text_state is TextState.CUT:

@@ -62,8 +62,10 @@ from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, SharedEdit, plan_edit
 from pknd.library.editing.suggesting import suggest
 from pknd.library.links.connections import Connections
+from pknd.library.links.joined_files import is_recording, joined_files
 from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import Linking
+from pknd.library.links.warnings import file_warnings
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.gate import UnsignedRecord
@@ -76,7 +78,7 @@ from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.periods import checked_period
 from pknd.library.reading.read_marks import ReadMarks
-from pknd.library.reading.recordings import Playable, is_recording, joined_files, playables, with_recordings
+from pknd.library.reading.recordings import Playable, playables, with_recordings
 from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
@@ -202,9 +204,10 @@ class Items:
         if made.draft.item is not None and made.draft.source is not None:
             said = await merge_with_edits(self._env, publisher, made.record.id)
             place += () if said is None or isinstance(said, Notice) else (said,)
-        return await self.told(
-            made.record, lambda _: (*notes_on(made.draft.captured), *page.notes, *planned.notes, *place)
-        )
+        captured = made.draft.captured
+        if request.path is not None and captured.text:
+            place += await self._env.store.read(lambda db: file_warnings(db, made.record, captured))
+        return await self.told(made.record, (*notes_on(captured), *page.notes, *planned.notes, *place))
 
     async def _note_standalone(self, request: PublishRequest, record: Record) -> None:
         if request.path is not None and not request.path.lower().endswith(MARKUP):

@@ -422,7 +422,9 @@ class ItemDetail:
     offers_transcript: bool = field(default=False, kw_only=True)
     """The feed has a transcript of this entry that is not downloaded."""
     recognised: bool = field(default=False, kw_only=True)
-    """A program has recognised words in the file. They are in `document_text`, and in `spoken`."""
+    """A program has recognised words in the file. They are in `heard`, or in `document_text` and `spoken`."""
+    heard: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
+    """The recognised words of a recording whose `spoken` words are those of a transcript."""
     may_correct: bool = field(default=False, kw_only=True)
 
     def for_editor(self) -> ItemDetail:

@@ -14,9 +14,10 @@ from pknd.daemon import Daemon
 from tests.support.authoring import finds, friends, hits, seen
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.inside import Inside
-from tests.support.inside_node import InsideNode
+from tests.support.inside_node import Background, InsideNode
 from tests.support.inside_node import settle as settle_nodes
-from tests.support.page import Browser, anna, browser
+from tests.support.page import Browser, anna, browser, browser_of
+from tests.support.recognition import recognise
 from tests.support.recordings import VTT, sound
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
@@ -54,6 +55,45 @@ async def test_a_friend_finds_words_at_their_time(tmp_path: Path) -> None:
         assert (transcript.text, transcript.recordings[0].item) == (VTT, talk)
         assert recording.duration_ms == 200_000
         await ben.library.remarks.comment(words, CommentRequest("Why?", quote="Anna: So we agree"))
+
+
+@pytest.mark.slow
+def test_words_from_before_the_transcript_stay_in_sight_and_can_be_corrected(tmp_path: Path) -> None:
+    with running(ann := InsideNode("Ann", tmp_path)):
+        (tmp_path / "talk.wav").write_bytes(sound())
+        (tmp_path / "talk.vtt").write_text(VTT)
+        talk = ann.pkn("publish", str(tmp_path / "talk.wav"))["item"]
+        Background.current().run(recognise(ann.inside, talk, {30: "We order a helicopter."}))
+        words = ann.pkn("publish", str(tmp_path / "talk.vtt"))["item"]
+        settle_nodes()
+        assert [hit["item"] for hit in ann.query("helicopter", "--local")] == [talk]
+        told = ann.run("show", talk).stdout
+        assert told.index("postpone") < told.index("[0:30] We order a helicopter.")
+        assert "helicopter" not in ann.run("show", words).stdout
+        assert "edit the transcript" in ann.run("edit", words, "--correct", "launch", "lunch").stderr
+
+        async def corrected() -> str:
+            async with browser_of(ann.inside.daemon) as browser:
+                assert f"/items/{talk}/correct" in (await browser.get(f"/items/{talk}"))[1]
+                return (await browser.send(f"/items/{talk}/correct", wrong="helicopter", right="<b>"))[1]
+
+        view = Background.current().run(corrected())
+        assert view.index("postpone") < view.index("We order a &lt;b&gt;.")
+
+
+@pytest.mark.slow
+def test_a_move_and_a_deletion_name_the_transcript_that_stays(tmp_path: Path) -> None:
+    with running(ann := InsideNode("Ann", tmp_path)):
+        (tmp_path / "talk.wav").write_bytes(sound())
+        (tmp_path / "talk.vtt").write_text(VTT)
+        talk, words = (ann.pkn("publish", str(tmp_path / one))["item"] for one in ("talk.wav", "talk.vtt"))
+        assert "the transcript 'talk.vtt' stays" in str(ann.pkn("retract", talk, "--dry-run"))
+        assert "stays" not in str(ann.pkn("retract", talk, words, "--dry-run"))
+        moved = ann.run("edit", talk, "--to", "private", "--yes")
+        assert 'stay with trusted people, unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
+        ann.pkn("edit", words, "--to", "private", "--yes")
+        done = ann.run("retract", "talk.wav", "--yes")
+        assert "the transcript 'talk.vtt' stays" in done.stdout + done.stderr
 
 
 @pytest.mark.slow

@@ -164,6 +164,18 @@ def test_a_note_may_have_more_links_than_a_record_holds(
     assert [names[item["targets"][one]] for one in files] == list(files) and item["versions"] == 1
 
 
+def test_publishing_a_text_alone_names_the_picture_that_it_lacks(tmp_path: Path) -> None:
+    page, picture = tmp_path / "guide.md", tmp_path / "map.svg"
+    page.write_text("# Guide\n\n![](map.svg) [web](https://example.org/a.png) `![](code.png)`\n")
+    picture.write_text(SVG.format(1))
+    with running(ann := InsideNode("Ann", tmp_path)):
+        [warning] = ann.pkn("publish", str(page))["warnings"]
+        assert 'lack "map.svg"; import' in warning
+        ann.pkn("import", str(page), str(picture), "--yes")
+        page.write_text(page.read_text() + "\nMore.\n")
+        assert not ann.pkn("publish", str(page))["warnings"] and ann.pkn("show", "Guide")["targets"]
+
+
 async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path) -> None:
     files = {
         "a/rules.md": "# Nets\n[boats](../b/rules.md) [mine](../diary.md) %%[[tides]]%%",

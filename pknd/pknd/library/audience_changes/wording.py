@@ -23,6 +23,7 @@ from pknd.library.deleting.kept_history import past_of
 from pknd.library.deleting.losses import all_remarks, described, losses_of
 from pknd.library.deleting.plans import NOT_ERASED, erase_item, is_joint, lacks_versions
 from pknd.library.editing.copies import body_of
+from pknd.library.links.joined_files import left_behind
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.remarks.signature_files import signature_file
 from pknd.library.sources.files import file_of
@@ -326,6 +327,10 @@ def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView)
         yield f"attachments that are copied, since they are still needed where they are: {_titles(copied)}"
         if any(file_of(db, one.record.item_id) for one in copied):
             yield "changes of their files will not reach the copies"
+    going = [one.held for one in (plan.item, *plan.attachments) if one.ending is not Ending.STAYS]
+    if parted := left_behind(db, going):
+        had = readers_in_words(people, parted[0].record.audience or PUBLIC)
+        yield f"files with the same words that stay with {had}, unless you move them too: {_titles(parted)}"
     replaced = {one.id for one in plan.attachments}
     left = [
         one for one in attachments_of(db, plan.retracted, people) if one.held.record.item_id not in replaced

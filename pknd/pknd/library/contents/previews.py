@@ -110,8 +110,10 @@ class Media:
         """Add a file's extracted text and recognised words to the details shown for an item."""
         found = await self.document(held)
         shown = detail if found is None else _with_text(detail, found.text, found.missing_text)
-        # A transcript is better than recognised words. An episode's page shows those of its recording.
-        if detail.spoken or not (kind_of(held.record) or detail.recordings):
+        # An episode's page shows the words of its recording. No search for them leads to a transcript.
+        if detail.media_type == "text/plain" and detail.spoken:
+            return shown
+        if not (kind_of(held.record) or detail.recordings):
             return shown
         file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
         return await self._store.read(lambda db: _with_words(db, shown, found or DocumentText(""), file))
@@ -189,11 +191,14 @@ def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText,
     if (held := get(db, file)) is None or not (words := recognised_in(db, held.record)).parts:
         return detail
     kind, missing = kind_of(held.record), found.missing_text
+    spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
+    if detail.spoken:
+        # The transcript came later, and is better. Search still finds the recording by these words.
+        return replace(detail, recognised=bool(spoken), heard=spoken)
     if found.problem is None or found.problem in SCANS:
         missing = None if words.is_complete else _PARTLY_RECOGNISED
     if detail.kind == "file":
         detail = _with_text(detail, words.joined(kind, found.text), missing)
-    spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
 
 

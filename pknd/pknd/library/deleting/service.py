@@ -54,6 +54,7 @@ from pknd.library.deleting.retract import (
     may_delete_alone,
 )
 from pknd.library.deleting.word_search import WordSearch
+from pknd.library.links.joined_files import is_transcript, left_behind
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.gate import Along
 from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
@@ -262,7 +263,7 @@ class Deleting:
     ) -> tuple[list[_Target], list[Retractable], list[str]]:
         """Sort the targets of a delete request into those to trash or erase, and those to retract.
 
-        The third list has warnings about items whose history stays in the place that they moved from.
+        The third list has warnings about what stays: transcripts, and the history of items that have moved.
         """
         view = self._publisher.people
         deletions: dict[str, _Target] = {}
@@ -305,7 +306,12 @@ class Deleting:
         # The earlier items of an erased one have its old versions.
         erased = [one.plan.state.item for one in deletions.values() if one.plan.is_whole]
         others = [one.record.item_id for one in retracted if one.record.is_item and not request.moved]
-        staying = []
+        going = () if request.moved else (current_version(db, item) for item in (*erased, *others))
+        staying = [
+            f"the transcript {body_of(one.record).title!r} stays (pkn:{cid_text(one.record.item_id)})"
+            for one in left_behind(db, filter(None, going))
+            if is_transcript(one)
+        ]
         for item in (*erased, *others):
             for notice in notices_before(db, item):
                 state = state_of(db, notice.record.item_id)

@@ -12,8 +12,10 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.sections import followed_team
-from pknd.library.links.tables import comment_targets
-from pknd.library.links.titles import Origin, name_in_link, origin_in
+from pknd.formats.capture.captured import Captured
+from pknd.library.links.tables import comment_targets, targets_in
+from pknd.library.links.targets import hrefs_of
+from pknd.library.links.titles import Origin, name_in_link, names_file, origin_in
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
@@ -56,6 +58,15 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
     """Return warnings about links in the user's comment that will not work for its readers."""
     targets, missing = comment_targets(db, about, view.me, text)
     return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
+
+
+def file_warnings(db: sqlite3.Connection, record: Record, captured: Captured) -> tuple[str, ...]:
+    """Name the pictures and other files that a text from the disk was published without."""
+    hrefs = hrefs_of(captured)
+    found = targets_in(db, record, captured.text or "", lambda _: hrefs)
+    if lacking := [href for href in hrefs if names_file(href) and href not in found]:
+        return (f"its readers lack {_some(lacking)}; import the text together with its files",)
+    return ()
 
 
 def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:

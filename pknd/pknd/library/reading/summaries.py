@@ -14,7 +14,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
 from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.reading.recordings import episode_of
+from pknd.library.links.joined_files import episode_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label

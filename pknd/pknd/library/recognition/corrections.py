@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.recognised import PARAGRAPH_BYTES, Paragraph, one_line
 from pkn_protocol.text.passages import UNSPACED
 from pknd.base.errors import DomainError
+from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft, word_drafts
 from pknd.library.publishing.premises import replanning, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
@@ -55,7 +56,9 @@ class Corrections:
     ) -> tuple[Corrected, list[UnsignedRecord]]:
         (held, state), view = find_with_state(db, ref), self._publisher.people
         if not (words := recognised_in(db, held.record)).parts:
-            raise DomainError(ErrorCode.CONFLICT, "it has no recognised words", "name a recording or a scan")
+            has_transcript = any(map(is_transcript, joined_files(db, held)))
+            hint = "edit the transcript instead" if has_transcript else "name a file that has some"
+            raise DomainError(ErrorCode.CONFLICT, "it has no recognised words", hint)
         if not may_correct(state, view):
             raise DomainError(
                 ErrorCode.NOT_YOURS, "only its author, or a writer of its team, can correct its words"

@@ -22,9 +22,9 @@ from pknd.formats.hub.download import ModelError
 from pknd.formats.recognition.programs import FileFailed, Missing
 from pknd.formats.recognition.steps import Step
 from pknd.library.contents.reader import ContentReader
+from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.premises import Overtaken
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.reading.recordings import is_transcript, joined_files
 from pknd.library.recognition.engines import Engines
 from pknd.library.recognition.writing import has_lost_words, write_steps
 from pknd.storage.config.settings import Config

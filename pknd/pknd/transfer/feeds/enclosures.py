@@ -25,8 +25,8 @@ from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
+from pknd.library.links.joined_files import downloads_of, is_transcript
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
-from pknd.library.reading.recordings import downloads_of, is_transcript
 from pknd.library.references import find_item
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment

@@ -39,8 +39,8 @@ from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.deleting.service import Deleting
+from pknd.library.links.joined_files import downloads_of, is_recording
 from pknd.library.news.service import NewsFeed
-from pknd.library.reading.recordings import downloads_of, is_recording
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
 from pknd.storage.store.records.lookup import Held, get_row
