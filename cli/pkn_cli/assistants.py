@@ -144,7 +144,7 @@ class _Tools:
         if item.spoken:
             # An episode has notes too. The text of a transcript is only its source.
             notes = text if item.from_feed else ""
-            text = "\n\n".join(filter(None, (notes, *map(_spoken_line, item.spoken))))
+            text = "\n\n".join(filter(None, (notes, *map(_spoken_line, (*item.spoken, *item.heard)))))
             is_whole = is_whole if notes else not missing
         return {
             **_summary(item),
@@ -152,7 +152,7 @@ class _Tools:
             "text": text[:_TEXT_CHARS],
             "whole": is_whole and len(text) <= _TEXT_CHARS,
             **({"missing_text": missing} if missing else {}),
-            **({"recognised_by_a_program": True} if item.recognised and not item.heard else {}),
+            **({"recognised_by_a_program": True} if item.recognised else {}),
             **_unshown(item),
             "comments": [
                 {"by": one.author_name, "by_user": one.own, "text": one.text, "date": date(one.time)}

@@ -69,12 +69,16 @@ def test_words_from_before_the_transcript_stay_in_sight_and_can_be_corrected(tmp
         assert [hit["item"] for hit in ann.query("helicopter", "--local")] == [talk]
         told = ann.run("show", talk).stdout
         assert told.index("postpone") < told.index("[0:30] We order a helicopter.")
+        ann.pkn("comment", talk, "Really?", "--quote", "a helicopter")
         assert "helicopter" not in ann.run("show", words).stdout
         assert "edit the transcript" in ann.run("edit", words, "--correct", "launch", "lunch").stderr
 
         async def corrected() -> str:
             async with browser_of(ann.inside.daemon) as browser:
-                assert f"/items/{talk}/correct" in (await browser.get(f"/items/{talk}"))[1]
+                _, view = await browser.get(f"/items/{talk}")
+                assert f"/items/{talk}/correct" in view and view.count('id="t=30"') == 1
+                assert "The transcript <bdi>talk.vtt</bdi> stays." in view
+                assert "</bdi> stays." not in (await browser.get(f"/items/{words}"))[1]
                 return (await browser.send(f"/items/{talk}/correct", wrong="helicopter", right="<b>"))[1]
 
         view = Background.current().run(corrected())
@@ -86,11 +90,15 @@ def test_a_move_and_a_deletion_name_the_transcript_that_stays(tmp_path: Path) ->
     with running(ann := InsideNode("Ann", tmp_path)):
         (tmp_path / "talk.wav").write_bytes(sound())
         (tmp_path / "talk.vtt").write_text(VTT)
-        talk, words = (ann.pkn("publish", str(tmp_path / one))["item"] for one in ("talk.wav", "talk.vtt"))
+        ann.pkn("team", "new", "aero")
+        files = (str(tmp_path / one) for one in ("talk.wav", "talk.vtt"))
+        talk, words = (ann.pkn("publish", one, "--to", "aero")["item"] for one in files)
+        assert "the transcript 'talk.vtt' stays" in ann.run("retract", talk, "--trash").stderr
+        ann.pkn("retract", "--undo", talk)
         assert "the transcript 'talk.vtt' stays" in str(ann.pkn("retract", talk, "--dry-run"))
         assert "stays" not in str(ann.pkn("retract", talk, words, "--dry-run"))
         moved = ann.run("edit", talk, "--to", "private", "--yes")
-        assert 'stay with trusted people, unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
+        assert 'stay with aero, unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
         ann.pkn("edit", words, "--to", "private", "--yes")
         done = ann.run("retract", "talk.wav", "--yes")
         assert "the transcript 'talk.vtt' stays" in done.stdout + done.stderr

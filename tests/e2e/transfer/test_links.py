@@ -166,11 +166,15 @@ def test_a_note_may_have_more_links_than_a_record_holds(
 
 def test_publishing_a_text_alone_names_the_picture_that_it_lacks(tmp_path: Path) -> None:
     page, picture = tmp_path / "guide.md", tmp_path / "map.svg"
-    page.write_text("# Guide\n\n![](map.svg) [web](https://example.org/a.png) `![](code.png)`\n")
+    page.write_text(
+        "# Guide\n\n![](map.svg) [web](https://example.org/a.png) [site](/b.pdf) `![](code.png)`\n"
+    )
     picture.write_text(SVG.format(1))
     with running(ann := InsideNode("Ann", tmp_path)):
         [warning] = ann.pkn("publish", str(page))["warnings"]
-        assert 'lack "map.svg"; import' in warning
+        assert 'without "map.svg"; import' in warning
+        (org := tmp_path / "plan.org").write_text("* Plan\n[[file:img/a.png]] [[./img/a.png]]\n")
+        assert 'without "a.png"; import' in ann.pkn("publish", str(org))["warnings"][0]
         ann.pkn("import", str(page), str(picture), "--yes")
         page.write_text(page.read_text() + "\nMore.\n")
         assert not ann.pkn("publish", str(page))["warnings"] and ann.pkn("show", "Guide")["targets"]

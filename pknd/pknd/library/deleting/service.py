@@ -306,7 +306,8 @@ class Deleting:
         # The earlier items of an erased one have its old versions.
         erased = [one.plan.state.item for one in deletions.values() if one.plan.is_whole]
         others = [one.record.item_id for one in retracted if one.record.is_item and not request.moved]
-        going = () if request.moved else (current_version(db, item) for item in (*erased, *others))
+        trashed = [one.plan.state.item for one in deletions.values() if one.plan.trashes]
+        going = () if request.moved else (current_version(db, item) for item in (*erased, *trashed, *others))
         staying = [
             f"the transcript {body_of(one.record).title!r} stays (pkn:{cid_text(one.record.item_id)})"
             for one in left_behind(db, filter(None, going))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from posixpath import basename
 
 from pkn_protocol.amounts import short_list
 from pkn_protocol.pages.state import ItemState
@@ -23,6 +24,7 @@ from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_found
 
 _MOST_NAMED = 5
+_ON_SITE = ("/", "www.")
 
 
 def link_warnings(
@@ -64,8 +66,12 @@ def file_warnings(db: sqlite3.Connection, record: Record, captured: Captured) ->
     """Name the pictures and other files that a text from the disk was published without."""
     hrefs = hrefs_of(captured)
     found = targets_in(db, record, captured.text or "", lambda _: hrefs)
-    if lacking := [href for href in hrefs if names_file(href) and href not in found]:
-        return (f"its readers lack {_some(lacking)}; import the text together with its files",)
+    # Org writes [[file:a.png]]. A saved web page has addresses of its own site.
+    near = (
+        one.replace("[[file:", "[[") for one in hrefs if one not in found and not one.startswith(_ON_SITE)
+    )
+    if names := list(dict.fromkeys(basename(name_in_link(one)) for one in near if names_file(one))):
+        return (f"it was published without {_some(names)}; import the text together with its files",)
     return ()
 
 

@@ -93,7 +93,8 @@ class Quotes:
 
     async def _passages(self, item: ItemDetail) -> Passages | None:
         if item.spoken and item.media_type != "text/markdown":
-            lines = (f"{one.speaker}: {one.text}" if one.speaker else one.text for one in item.spoken)
+            said = (*item.spoken, *item.heard)
+            lines = (f"{one.speaker}: {one.text}" if one.speaker else one.text for one in said)
             return await asyncio.to_thread(Passages, "\n".join(lines))
         if item.text is None:
             plain = item.document_text or (item.excerpt if item.has_page else "")
