@@ -53,6 +53,7 @@ class Agreement:
         self.proven: frozenset[bytes] = frozenset()
         self.bare: frozenset[bytes] = frozenset()
         """The proven keys that the peer holds without knowing who is in their epochs."""
+        self.ended: frozenset[bytes] = frozenset()
         self._shown: tuple[bytes, ...] = ()
         self._shown_there: frozenset[bytes] = frozenset()
         self._owners: Mapping[bytes, AuthorId] = {}
@@ -137,6 +138,7 @@ class Agreement:
         }
         before, bare_before = self._open, self.bare
         self.proven |= proven
+        self.ended = frozenset(tag for tag, one in circles.items() if one.ended)
         self.bare = frozenset(
             tag
             for tag, one in shared.items()

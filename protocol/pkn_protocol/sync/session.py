@@ -225,7 +225,7 @@ class Session:
 
     def push(self, records: Iterable[RecordFacts], hops: int) -> None:
         """Push the new records that the peer wants and may read."""
-        self._upload.push(records, hops, self._shared.circles)
+        self._upload.push(records, hops)
 
     def push_stored(self, author: AuthorId, shorts: tuple[ShortId, ...], hops: int) -> None:
         """Read records of an author and push them."""

@@ -8,7 +8,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.effects import ReadRecords, RecordsRead, Reply, Send
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, Circles, Meeting, RecordFacts
+from pkn_protocol.sync.facts import PUBLIC_SCOPE, Meeting, RecordFacts
 from pkn_protocol.sync.outbox import Outbox
 
 
@@ -39,10 +39,10 @@ class Upload:
         self._pushes[number] = (author, hops)
         self._read(number, (), ((author, shorts),), devices=False)
 
-    def push(self, records: Iterable[RecordFacts], hops: int, circles: Circles) -> None:
+    def push(self, records: Iterable[RecordFacts], hops: int) -> None:
         """Push the new records that the peer wants and may read."""
         for hashed, found in self._agreement.wanted_there(records).items():
-            ended = {one.scope for one in found if one.scope in circles and circles[one.scope].ended}
+            ended = self._agreement.ended.intersection(one.scope for one in found)
             self._push(hashed, [one.block for one in found if one.scope not in ended], hops)
             if ended:
                 # Only the store knows which of these must not overtake a removal (SPEC, Recognised words).
