@@ -24,6 +24,9 @@ def comment_after_a_search(window: Window, words: str) -> None:
     window.expect("one('#comment')")
     window.run("one('#comment').focus()")
     window.type(words)
+    # Firefox scrolls to the caret with its next frame, which would undo an earlier scroll.
+    window.run("requestAnimationFrame(() => requestAnimationFrame(() => (window.isDrawn = true)))")
+    window.expect("window.isDrawn")
     window.run(f"one('#comment').blur(), {RULE}.scrollIntoView({{block: 'center'}})")
     window.click("#places a", "Canteen")
     window.expect("one('h1', 'Canteen')")

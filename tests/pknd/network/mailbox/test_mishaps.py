@@ -195,9 +195,11 @@ async def test_a_wrong_password_is_tried_twice_and_then_after_hours(tmp_path: Pa
 async def test_teams_on_one_server_share_the_tries_and_the_new_password(tmp_path: Path) -> None:
     anna, drive = Inside("Anna", tmp_path), tmp_path / "server" / "drive" / "Aero Büro"
     with rclone_webdav(tmp_path / "server") as address:
+        # All before the first request, since rclone keeps a folder's listing.
+        for name in (names := ("aero", "choir", "chess")):
+            (drive / name).mkdir()
         async with awake(anna) as daemon:
-            for name in ("aero", "choir", "chess"):
-                (drive / name).mkdir()
+            for name in names:
                 await daemon.social.circles.new(name, CircleRequest())
                 await daemon.network.mailboxes.use(name, f"{address}/{name}")
             states = await daemon.network.mailboxes.states()
