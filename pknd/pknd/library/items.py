@@ -205,9 +205,13 @@ class Items:
             said = await merge_with_edits(self._env, publisher, made.record.id)
             place += () if said is None or isinstance(said, Notice) else (said,)
         captured = made.draft.captured
-        if request.path is not None and captured.text:
-            place += await self._env.store.read(lambda db: file_warnings(db, made.record, captured))
-        return await self.told(made.record, (*notes_on(captured), *page.notes, *planned.notes, *place))
+
+        def notes(db: sqlite3.Connection) -> tuple[str, ...]:
+            is_text_file = request.path is not None and captured.text
+            lacking = file_warnings(db, made.record, captured) if is_text_file else ()
+            return (*notes_on(captured), *page.notes, *planned.notes, *place, *lacking)
+
+        return await self.told(made.record, notes)
 
     async def _note_standalone(self, request: PublishRequest, record: Record) -> None:
         if request.path is not None and not request.path.lower().endswith(MARKUP):
