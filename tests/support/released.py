@@ -21,6 +21,7 @@ RELEASES = {
     "0.3.0": "7de32090baac44936ee09208777ed047a828e191",
     "0.4.0": "f2297ef2d9b4796dcaa60aa942fa91c3cd3d8def",
     "0.5.0": "560e7418eee8b57a7894a3ba94e68a863f775b83",
+    "0.6.0": "d7cf47ece4707f5f9eec4ba7330091232a01f476",
 }
 _REPOSITORY = Path(__file__).parents[2]
 
