@@ -316,6 +316,20 @@ CREATE TABLE feed_twin (
     kept BLOB NOT NULL
 ) WITHOUT ROWID;
 
+CREATE TABLE file_use (
+    item BLOB PRIMARY KEY,
+    is_unlinked INTEGER NOT NULL,
+    is_stale INTEGER NOT NULL DEFAULT 1
+) WITHOUT ROWID;
+CREATE INDEX file_use_stale ON file_use(is_stale) WHERE is_stale;
+
+CREATE TABLE file_use_key (
+    key BLOB NOT NULL,
+    item BLOB NOT NULL REFERENCES file_use ON DELETE CASCADE,
+    PRIMARY KEY (key, item)
+) WITHOUT ROWID;
+CREATE INDEX file_use_key_item ON file_use_key(item);
+
 CREATE TABLE floor (
     author BLOB PRIMARY KEY,
     time INTEGER NOT NULL,
@@ -433,6 +447,12 @@ CREATE INDEX state_circle ON item_state(circle, folder, position)
     WHERE circle IS NOT NULL AND live AND NOT attached;
 CREATE INDEX state_owner ON item_state(owner, folder, position) WHERE live AND NOT attached;
 CREATE INDEX state_trashed ON item_state(circle, trashed) WHERE trashed IS NOT NULL;
+CREATE TRIGGER file_use_state_came AFTER INSERT ON item_state WHEN new.item IN (SELECT key FROM file_use_key) BEGIN
+    UPDATE file_use SET is_stale = 1 WHERE item IN (SELECT item FROM file_use_key WHERE key = new.item);
+END;
+CREATE TRIGGER file_use_state_went AFTER DELETE ON item_state WHEN old.item IN (SELECT key FROM file_use_key) BEGIN
+    UPDATE file_use SET is_stale = 1 WHERE item IN (SELECT item FROM file_use_key WHERE key = old.item);
+END;
 CREATE TRIGGER news_change_6 AFTER INSERT ON item_state WHEN EXISTS (SELECT 1 FROM news WHERE about =
     new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
@@ -481,6 +501,9 @@ CREATE TABLE link (
     PRIMARY KEY (target, record)
 ) WITHOUT ROWID;
 CREATE INDEX link_record ON link(record);
+CREATE TRIGGER file_use_link_came AFTER INSERT ON link WHEN new.target IN (SELECT key FROM file_use_key) BEGIN
+    UPDATE file_use SET is_stale = 1 WHERE item IN (SELECT item FROM file_use_key WHERE key = new.target);
+END;
 
 CREATE TABLE listed_record (
     author BLOB,

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph
 from pknd.formats.recognition.steps import Step
 from pknd.library.recognition.writing import write_steps
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from tests.support.inside import Inside
 
@@ -61,7 +61,7 @@ async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> No
         lambda db: (state_of(db, parse_cid(item)), current_version(db, parse_cid(item)))
     )
     assert held is not None
-    start = person.env.store.read_now(lambda db: recognised_in(db, held.record)).end
+    start = person.env.store.read_now(lambda db: stored_words(db, held.record)).end
 
     async def steps():
         for position, text in paragraphs.items():

@@ -37,6 +37,7 @@ from pknd.library.reading.summaries import online_holders
 from pknd.library.recognition.corrections import Corrections
 from pknd.library.recognition.retracting import retract_dropped_parts
 from pknd.library.recognition.service import Recognition
+from pknd.library.recognition.unlinked import follow_links
 from pknd.library.referrals import Referrals
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
@@ -160,6 +161,7 @@ class LibraryWing:
             "copies": copies.run,
             "meaning": meaning.run,
             "recognition": self.recognition.run,
+            "unlinked files": partial(follow_links, env.store),
             "dropped parts": partial(retract_dropped_parts, env.store, publisher),
             "news": gatherer.run,
             "watching": self.watching.run,

@@ -27,7 +27,7 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
 from pknd.storage.store.records.lookup import Held, get, get_row
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
 SMALL_PIXELS = 480
@@ -125,7 +125,7 @@ class Media:
             rows: dict[str | None, list[int]] = {}
             for row, problem, has_text in problems_of(db, me):
                 held = get_row(db, row) if problem in SCANS else None
-                if held is None or not recognised_in(db, held.record).is_complete:
+                if held is None or not stored_words(db, held.record).is_complete:
                     rows.setdefault(missing_text(problem, in_part=has_text), []).append(row)
             return [Alert("missing-text", f"{_named(db, some)}: {said}") for said, some in rows.items()]
 
@@ -188,7 +188,7 @@ def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail
 
 def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText, file: Cid) -> ItemDetail:
     """Add the recognised words of a file to the details of an item that shows it."""
-    if (held := get(db, file)) is None or not (words := recognised_in(db, held.record)).parts:
+    if (held := get(db, file)) is None or not (words := stored_words(db, held.record)).parts:
         return detail
     kind, missing = kind_of(held.record), found.missing_text
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()

@@ -18,7 +18,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.recognised import is_part, read_part
 from pkn_protocol.records.suggestions import patch_of
-from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
 from pkn_protocol.text.gaps import GAP
 from pkn_protocol.values import value_class
@@ -47,7 +47,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text, read_whole
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
@@ -74,6 +74,8 @@ class Finding:
     """The hits inside longer words, which stay."""
     is_unread: bool = False
     """It is a file that may have the words where pkn cannot see them."""
+    may_have_pictures: bool = False
+    """Its typed text was searched. That may be only the stamp on a scan, or the caption of a screenshot."""
 
 
 def hits_in(words: Words, texts: Iterable[tuple[str, str | None]]) -> Finding:
@@ -140,7 +142,12 @@ def find_words(
     spared = _distinct(hit for _, finding in found for hit in finding.spared)
     planned = _planned(db, files, state, words, view, texts, versions, said)
     is_unread = any(_is_unread(db, one) for one in held)
-    return replace(planned, hits=_distinct(hits), spared=spared, is_unread=is_unread)
+    pictures = any(
+        document_of(version.record) or "data:image/" in (texts[version.record.id] or "") for version in held
+    )
+    return replace(
+        planned, hits=_distinct(hits), spared=spared, is_unread=is_unread, may_have_pictures=pictures
+    )
 
 
 def _planned(
@@ -218,7 +225,7 @@ def _cleaned_words(
             paragraphs=tuple(one._replace(text=words.cleaned(one.text)) for one in part.paragraphs),
             cleaned=part.cleaned + 1,
         )
-        for part in recognised_in(db, held.record).parts
+        for part in stored_words(db, held.record).parts
         if part.id in ids
     ]
     return tuple(word_drafts(held.record, parts))
@@ -227,8 +234,10 @@ def _cleaned_words(
 def _is_unread(db: sqlite3.Connection, held: Held) -> bool:
     """Tell whether a version's content was not searched whole. Recognition may miss words."""
     payload = body_of(held.record).payload
-    if payload is None or is_text(payload) or payload.type == SIGNATURES_TYPE:
+    if payload is None:
         return False
+    if is_text(payload) or payload.type == SIGNATURES_TYPE:
+        return payload.size > (_READ_BYTES if is_text(payload) else MOST_FILE_BYTES)
     extracted = document_text(db, held.rowid, most=1)
     # Only the current version's text is kept. An earlier one with the same content needs no other.
     if extracted is None and (head := current_version(db, held.record.item_id)):

@@ -33,6 +33,8 @@ _SEARCHED_AT_ONCE = 50
 _MOST_NAMED = 10
 _MOST_HITS = 200
 """Limit on the lines that are shown of one page."""
+_UNREAD = "pkn cannot search {files} completely, so check for the words yourself: "
+_TEXT_ONLY = "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
 _REASONS = {
     INSIDE_WORDS: "the letters stay inside longer words, in {titles}",
     ELSEWHERE: "the words stay in the {place}, in {titles}; erase them there too, or ask an admin of it",
@@ -65,7 +67,8 @@ class WordSearch:
         self._agreed = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
         """One for the hits of each page or draft that is to be cleaned."""
-        self._problems, self._unread = list[str](), dict[Cid, str]()
+        self._problems = list[str]()
+        self._unread: dict[str, dict[Cid, str]] = {_UNREAD: {}, _TEXT_ONLY: {}}
         self._left = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
         """Each with its page's title and hits."""
@@ -111,9 +114,12 @@ class WordSearch:
             groups.setdefault((one.reason, place if one.reason == ELSEWHERE else ""), {})[repr(one.title)] = (
                 None
             )
-        titles, files = list(self._unread.values()), count(len(self._unread), "file")
-        unread = f"pkn cannot search {files} completely, so check for the words yourself: "
-        return [*self._problems, *[unread + short_list(titles, _MOST_NAMED)] * bool(titles)] + [
+        unread = (
+            warning.format(files=count(len(titles), "file")) + ", ".join(sorted(titles.values()))
+            for warning, titles in self._unread.items()
+            if titles
+        )
+        return [*self._problems, *unread] + [
             _REASONS[reason].format(place=place, titles=short_list(list(titles), _MOST_NAMED))
             for (reason, place), titles in groups.items()
         ]
@@ -127,8 +133,8 @@ class WordSearch:
                 and found.plan
             ):
                 self.plans.append((title, found.plan, self._shown(found.hits)))
-            if found.is_unread and state.circle in self._covered:
-                self._unread[state.item] = repr(title)
+            if (found.is_unread or found.may_have_pictures) and state.circle in self._covered:
+                self._unread[_UNREAD if found.is_unread else _TEXT_ONLY][state.item] = repr(title)
             if found.problem is not None and state.circle in self._covered:
                 self._problems.append(f"{title!r} (pkn:{ref}): {found.problem}")
 

@@ -238,8 +238,8 @@ class Titles:
         )
 
 
-def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
-    """List the texts that link to an item by its title or path rather than by its id."""
+def name_targets(db: sqlite3.Connection, item: Cid, most: int) -> dict[bytes, str | bytes]:
+    """Map the targets of links that may mean an item to its titles and paths, or to their hashes."""
     names = (
         f"SELECT DISTINCT name, folder, {PRESENT_FOLDER} FROM {NAMED}"  # noqa: S608
         f" WHERE item_name.record IN ({distinct_rows('?1')}) AND +shown LIMIT ?2"
@@ -250,8 +250,12 @@ def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Hel
     paths |= {folder_key(filed_in) + name for name, _, filed_in in plain if filed_in}
     keys = sorted({key for path in paths for key in _endings(path)})
     hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(former_name, keys))
+    return {**{wanted_target(key): key for key in keys}, **{hashed: hashed for hashed in sorted(hashes)}}
+
+
+def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
+    """List the texts that link to an item by its title or path rather than by its id."""
     found: dict[Cid, Held] = {}
-    wanted: list[str | bytes] = [*keys, *sorted(hashes)]
 
     @cache
     def meant_by(origin: Origin, key: str | bytes) -> Cid | None:
@@ -259,8 +263,7 @@ def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Hel
         meant = titles.called(key) if isinstance(key, str) else titles.formerly_called(key)
         return None if meant is None else meant.item
 
-    for key in wanted:
-        target = wanted_target(key) if isinstance(key, str) else key
+    for target, key in name_targets(db, item, most).items():
         linking = db.execute(
             f"SELECT {COLUMNS} FROM link CROSS JOIN record ON record.rowid = link.record"  # noqa: S608
             f" WHERE target = ? AND item <> ? AND {VISIBLE} ORDER BY {BY_KNOWN} DESC, time DESC LIMIT ?",

@@ -40,7 +40,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import is_held_item, takes_writer
 from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.recognised import recognised_in, subject_of
+from pknd.storage.store.records.recognised import stored_words, subject_of
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import refresh_stale
@@ -206,7 +206,7 @@ class Gate:
         self._copy_words(version, lambda about: bool(self._key_of_past(version.audience or PUBLIC, about)))
 
     def _copy_words(self, version: Record, is_due: Callable[[Cid | None], bool]) -> None:
-        parts = recognised_in(self._db, version).parts
+        parts = stored_words(self._db, version).parts
         self.store_words(version, [part for part in parts if is_due(subject_of(self._db, part))])
 
     def _keep_borrowed(self, drop: Record) -> None:

@@ -69,7 +69,7 @@ from pknd.storage.store.contents.blocks import (
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
@@ -414,7 +414,7 @@ class Publisher:
             gate.store_hidden(one.record, one.hidden)
             keep_text(db, outcome.rowid, one.record, one.draft.captured)
             if (original := one.draft.words_from) is not None:
-                gate.store_words(one.record, recognised_in(db, original).parts)
+                gate.store_words(one.record, stored_words(db, original).parts)
             if one.draft.source is not None and one.draft.moved_from is not None:
                 move_source(db, one.draft.moved_from, one.draft.source.path)
         put_sources(db, [source for one in made if (source := _source(one)) is not None])

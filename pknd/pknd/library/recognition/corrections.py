@@ -22,7 +22,7 @@ from pknd.library.remarks.service import check_secret
 from pknd.library.versions.editors import may_correct
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
 _LETTER = rf"[^\W{UNSPACED}]"
@@ -55,7 +55,7 @@ class Corrections:
         self, db: sqlite3.Connection, ref: str, wrong: re.Pattern[str], right: str
     ) -> tuple[Corrected, list[UnsignedRecord]]:
         (held, state), view = find_with_state(db, ref), self._publisher.people
-        if not (words := recognised_in(db, held.record)).parts:
+        if not (words := stored_words(db, held.record)).parts:
             has_transcript = any(map(is_transcript, joined_files(db, held)))
             hint = "edit the transcript instead" if has_transcript else "name a file that has some"
             raise DomainError(ErrorCode.CONFLICT, "it has no recognised words", hint)

@@ -34,7 +34,7 @@ from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.recognised import recognised_in
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 60.0
@@ -68,7 +68,7 @@ class Session:
         self._enqueued_at = -1
 
     async def run(self) -> None:
-        changed = self._store.changes.wakeup(*_CAUSES)
+        changed = self._store.changes.wakeup(*_CAUSES, Topic.FILE_USES)
         try:
             while True:
                 while (held := await self._next()) is not None:
@@ -147,7 +147,7 @@ class Session:
             has_transcript = any(map(is_transcript, joined_files(db, held)))
             return (
                 state_of(db, version.item_id),
-                recognised_in(db, version),
+                stored_words(db, version),
                 has_lost_words(db, version),
                 has_transcript,
             )

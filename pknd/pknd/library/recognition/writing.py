@@ -17,7 +17,7 @@ from pknd.library.publishing.gate import word_drafts
 from pknd.library.publishing.premises import Overtaken, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.recognised import has_content_of, recognised_in
+from pknd.storage.store.records.recognised import has_content_of, stored_words
 from pknd.storage.store.records.versions import records_of
 
 
@@ -43,7 +43,7 @@ async def write_steps(
     """
 
     def is_next(db: sqlite3.Connection) -> None:
-        if recognised_in(db, version).end > waiting.start or has_lost_words(db, version):
+        if stored_words(db, version).end > waiting.start or has_lost_words(db, version):
             raise Overtaken
 
     async def write(*parts: Part) -> None:

@@ -38,6 +38,8 @@ class Topic(IntEnum):
     UNINDEXED = auto()
     """A text or comment that the index has yet to read."""
     UNEMBEDDED = auto()
+    FILE_USES = auto()
+    """A scan or recording may have gained its first link, or lost its last."""
     UNDELIVERED = auto()
     """A new record of the user that waits for a receipt."""
     RECEIPTS = auto()
@@ -86,6 +88,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
+    Topic.FILE_USES: ("INSERT ON file_use", "UPDATE ON file_use"),
     Topic.KEPT: (
         "INSERT ON kept_record",
         "UPDATE ON kept_record",

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import SCAN, kind_of
+from pknd.storage.store.index.file_uses import track_use
 from pknd.storage.store.records.lookup import COLUMNS, Held, get_row, held_of_row
 
 _AT_ONCE = 500
@@ -20,8 +21,9 @@ _IN_SCOPE = (
     " AND (:everybody OR record.signer = :device))"
 )
 _QUEUE = (
-    "FROM recognition CROSS JOIN record ON record.rowid = recognition.record"
+    "FROM recognition CROSS JOIN record ON record.rowid = recognition.record"  # noqa: S608
     f" CROSS JOIN payload ON payload.record = record.rowid WHERE recognition.kind NOT NULL AND {_IN_SCOPE}"
+    " AND NOT EXISTS (SELECT 1 FROM file_use WHERE file_use.item = record.item AND is_unlinked)"
 )
 
 
@@ -51,6 +53,9 @@ def enqueue(db: sqlite3.Connection, files: Collection[Held]) -> None:
         "INSERT OR IGNORE INTO recognition (record, kind) SELECT rowid, ? FROM record WHERE id = ?",
         [(_kind(held.record), held.record.id) for held in files],
     )
+    for held in files:
+        if _kind(held.record):
+            track_use(db, held.record.item_id)
 
 
 def _kind(version: Record) -> str | None:

@@ -11,6 +11,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.recognised import MARK, NO_WORDS, Part, Recognised, counting, kind_of, read_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.index.document_texts import read_later
+from pknd.storage.store.index.file_uses import is_unlinked, track_use
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
 from pknd.storage.store.records.states import state_of
@@ -28,6 +29,12 @@ def _part_in(block: bytes) -> Part | None:
 
 
 def recognised_in(db: sqlite3.Connection, version: Record) -> Recognised:
+    """Read the words by which search finds a version. An attachment has none while no item links it."""
+    is_hidden = kind_of(version) is None or is_unlinked(db, version.item_id)
+    return NO_WORDS if is_hidden else stored_words(db, version)
+
+
+def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
     """Read the words that count for the content of a version."""
     if kind_of(version) is None:
         return NO_WORDS
@@ -66,21 +73,28 @@ def parts_about(db: sqlite3.Connection, item: Cid, versions: tuple[Cid, ...]) ->
 
 
 def reindex_words(db: sqlite3.Connection, part: Record) -> None:
-    """Have a file indexed again after a part has come or gone. Lost words leave the index at once."""
+    """Have a file indexed again after a part has come or gone."""
+    track_use(db, part.item_id)
     if name_in(part.audience or "") is None and state_of(db, part.item_id).owner not in (None, part.author):
         return
     is_lost = not db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (part.id,)).fetchone()
+    if is_lost:
+        heads = "SELECT rowid FROM record WHERE item = ? AND head"
+        db.execute(f"DELETE FROM recognition WHERE record IN ({heads})", (part.item,))  # noqa: S608
+    reindex_file(db, part.item_id, has_lost_words=is_lost)
+
+
+def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> None:
+    """Leave a file to the background reader. Lost words leave the index at once."""
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT doc FROM whole_document) FROM record"  # noqa: S608
         " WHERE item = ? AND +kind = 'file' AND head",
-        (part.item,),
+        (file,),
     )
     for *row, is_whole in rows.fetchall():
         held = held_of_row(tuple(row))
         if kind_of(held.record) is None:
             continue
-        if is_lost:
-            db.execute("DELETE FROM recognition WHERE record = ?", (held.rowid,))
-            if is_whole:
-                add_document(db, held.rowid, held.record, public=held.record.audience is None)
+        if has_lost_words and is_whole:
+            add_document(db, held.rowid, held.record, public=held.record.audience is None)
         read_later(db, held.rowid)

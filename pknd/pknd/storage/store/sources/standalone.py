@@ -10,6 +10,7 @@ from pknd.storage.store.settings import STANDALONE_ITEM
 
 def note_standalone(db: sqlite3.Connection, item: Cid) -> None:
     STANDALONE_ITEM.of(item).put(db, True)
+    db.execute("UPDATE file_use SET is_stale = 1 WHERE item = ?", (item,))
 
 
 def is_standalone(db: sqlite3.Connection, item: Cid) -> bool:

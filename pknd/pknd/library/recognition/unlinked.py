@@ -1,0 +1,74 @@
+"""Loop that hides an attachment's recognised words from search while no current item links it."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from functools import cache, partial
+
+from pkn_protocol.records.ids import Cid, short_id
+from pknd.library.links.tables import handle_of, targets_in
+from pknd.library.links.titles import linking_by_name, name_targets
+from pknd.library.publishing.attachments import is_only_attached
+from pknd.library.versions.item_text import read_wording
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.index.file_uses import is_unlinked, put_use, stale_files
+from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.lookup import Held, backlinks
+from pknd.storage.store.records.recognised import reindex_file
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.rows import select_in
+from pknd.storage.store.store import Store
+
+_BATCH_FILES = 50
+"""Files per transaction, so that other writes wait for milliseconds only."""
+_MAX_PAGES = 20
+"""Linking versions that are read for one file. The first nearly always decides."""
+
+
+async def follow_links(store: Store) -> None:
+    changed = store.changes.wakeup(Topic.FILE_USES)
+    while True:
+        while await store.read(partial(stale_files, limit=1)):
+            await store.write(partial(_check_files, blocks=store.files))
+        await changed.wait()
+
+
+def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
+    merged_links = cache(partial(_merged_links, db, blocks))
+
+    def is_shown_by(version: Held, file: Cid) -> bool:
+        links = merged_links(version.record.item_id).get(version.record.id)
+        return version.record.item_id != file and (links is None or file in links)
+
+    for file in stale_files(db, _BATCH_FILES):
+        state, keys, unlinked = state_of(db, file), set[bytes](), False
+        # Words may arrive before their file.
+        if not state.heads or is_only_attached(db, state):
+            page = next((version for version in _linking(db, file) if is_shown_by(version, file)), None)
+            keys, unlinked = {page.record.item_id} if page else _ways_back(db, file), page is None
+        if unlinked != is_unlinked(db, file):
+            reindex_file(db, file, has_lost_words=unlinked)
+        put_use(db, file, keys, unlinked=unlinked)
+
+
+def _linking(db: sqlite3.Connection, file: Cid) -> Iterator[Held]:
+    yield from backlinks(db, file, most=_MAX_PAGES)
+    yield from linking_by_name(db, file, most=_MAX_PAGES)
+
+
+def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict[Cid, set[Cid]]:
+    """Map concurrent versions to the links that their merge keeps. One may have removed another's picture."""
+    wording = state_of(db, page).wording
+    if len(wording.merged) < 2 or (merged := read_wording(db, blocks, wording)) is None:
+        return {}
+    return {held.record.id: {*targets_in(db, held.record, merged.text).values()} for held in merged.versions}
+
+
+def _ways_back(db: sqlite3.Connection, file: Cid) -> set[bytes]:
+    """List the targets by which a new link may name a file, and the items that once had such a link."""
+    ids = (file, *earlier_items(db, file))
+    targets = [*ids, *map(short_id, ids), *name_targets(db, file, _MAX_PAGES), handle_of(db, file) or file]
+    query = "SELECT DISTINCT item FROM link CROSS JOIN record ON record.rowid = link.record WHERE target IN"
+    return {*targets, *(page for (page,) in select_in(db, query, targets) if isinstance(page, bytes))}

@@ -1,0 +1,36 @@
+"""Table of the attachments that no current item links. Triggers mark the rows that may be out of date."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.records.ids import Cid
+
+
+def track_use(db: sqlite3.Connection, file: Cid) -> None:
+    """Have a file's links checked. An attachment counts as unlinked until its first check."""
+    db.execute(
+        "INSERT INTO file_use (item, is_unlinked)"
+        " VALUES (?1, NOT EXISTS (SELECT 1 FROM item_state WHERE item = ?1 AND NOT attached))"
+        " ON CONFLICT (item) DO UPDATE SET is_stale = 1",
+        (file,),
+    )
+
+
+def is_unlinked(db: sqlite3.Connection, file: Cid) -> bool:
+    return db.execute("SELECT 1 FROM file_use WHERE item = ? AND is_unlinked", (file,)).fetchone() is not None
+
+
+def stale_files(db: sqlite3.Connection, limit: int) -> list[Cid]:
+    return [file for (file,) in db.execute("SELECT item FROM file_use WHERE is_stale LIMIT ?", (limit,))]
+
+
+def put_use(db: sqlite3.Connection, file: Cid, keys: Collection[bytes], *, unlinked: bool) -> None:
+    """Store the result of a check. It holds until an item in `keys` changes, or a link to a key is added."""
+    db.execute("UPDATE file_use SET is_unlinked = ?, is_stale = 0 WHERE item = ?", (unlinked, file))
+    db.execute("DELETE FROM file_use_key WHERE item = ?", (file,))
+    db.executemany("INSERT INTO file_use_key VALUES (?, ?)", [(key, file) for key in {file, *keys}])
+    db.execute(
+        "DELETE FROM file_use WHERE item = ?1 AND NOT EXISTS (SELECT 1 FROM record WHERE item = ?1)", (file,)
+    )
