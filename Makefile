@@ -2,9 +2,9 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 VENV := .venv
-PYTHON ?= python3
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+.DEFAULT_GOAL := $(STAMP)
 NPM_STAMP := node_modules/.package-lock.json
 # Tests spend part of their time waiting for daemons, so three keep two cores busy. With jitter they wait more.
 WORKERS ?= $(if $(filter 1,$(PKN_JITTER)),6,3)
@@ -21,14 +21,17 @@ ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/t
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows installer mutants check bench lock docs clean
+.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows installer mutants check bench lock docs clean
 
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
 
+# PYTHON=python3.13 chooses the interpreter. Otherwise the script looks for one.
+$(VENV)/pyvenv.cfg: always
+	@sh tools/venv.sh $(VENV) "$(PYTHON)"
+
 # uv takes seconds where pip takes minutes. But it reads none of pip's settings, such as a company's mirror.
-$(STAMP): requirements/dev.txt pyproject.toml
-	$(PYTHON) -m venv $(VENV) || uv venv --quiet --clear --seed --python $(PYTHON) $(VENV)
+$(STAMP): requirements/dev.txt pyproject.toml $(VENV)/pyvenv.cfg
 	sed -n '/^uv==/,/# via/p' requirements/dev.txt > $(VENV)/uv.txt
 	{ $(PIP) -r $(VENV)/uv.txt && $(call install,$(BIN)/uv pip install --quiet --system-certs --python $(VENV)); } || \
 	{ echo "uv failed, so pip installs the packages"; $(call install,$(PIP)); }

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from functools import cache
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,7 @@ from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
 from tests.support import compiled_templates, one_core, settling
 from tests.support.forking import ForkingPopen, Forks
+from tests.support.leftovers import end_daemons
 from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
@@ -64,6 +66,8 @@ def _lacks(what: str) -> str | None:
     """Why this machine cannot run a test that needs `what`; None where it can."""
     if what == "node":
         return None if shutil.which("node") and shutil.which("npm") else "Node.js and npm are not installed"
+    if what in ("pycddl", "openapi_spec_validator"):
+        return None if find_spec(what) else f"{what} has no wheels for this Python and system"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
     if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate"):
@@ -149,6 +153,12 @@ def pytest_configure(config: pytest.Config) -> None:
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
         one_core.install()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    # No fixture, since the main process must do this for a worker that has crashed.
+    end_daemons(session.config._tmp_path_factory.getbasetemp())  # type: ignore[attr-defined]
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -14,8 +14,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # pycddl, which tests need, has no later wheels. `make test-long` tries the newest Python.
-        python: ["3.11", "3.13"]
+        # The tests of the CDDL schemas run on 3.11, since pycddl has no wheels from 3.14 on.
+        python: ["3.11", "3.15"]
     uses: ./.github/workflows/linux.yml
     with:
       python: ${{ matrix.python }}

@@ -20,6 +20,7 @@ from click.testing import CliRunner, Result
 
 from pkn_cli.root import pkn
 from tests.cli.daemon import FakeDaemon
+from tests.support.leftovers import end_daemons
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 _STATUS_LINES = re.compile(r"(?:\r\x1b\[K[^\r\n]*)+\r\x1b\[K")
@@ -30,8 +31,10 @@ Terminal = Callable[..., tuple[int, str]]
 @pytest.fixture
 def home() -> Iterator[Path]:
     """A home with a path short enough for a socket."""
-    folder = Path(tempfile.mkdtemp(prefix="pkn"))
+    folder = Path(tempfile.mkdtemp(prefix="pkn", dir="/tmp")).resolve()
     yield folder
+    if any(folder.rglob("lock")):
+        end_daemons(folder)
     shutil.rmtree(folder)
 
 

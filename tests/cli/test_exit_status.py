@@ -46,7 +46,7 @@ LINES = {
     "history": "history x",
     "diff": "diff x",
     "merge": "merge x",
-    "cut": f"cut x {__file__}",
+    "cut": f"cut x {shlex.quote(__file__)}",
     "related": "related x",
     "verify": "verify x",
     "trust": "trust x",
@@ -124,7 +124,7 @@ def test_the_table_is_of_all_commands() -> None:
 
 @pytest.mark.parametrize("line", [line for name, line in LINES.items() if name not in ("down", "config")])
 def test_without_a_daemon_it_is_3(line: str, run: Run) -> None:
-    result = run(*line.split())
+    result = run(*shlex.split(line))
     assert (result.exit_code, result.stdout) == (3, "")
     assert "pkn up" in result.stderr
 
@@ -146,9 +146,9 @@ def test_what_means_nothing_is_2_and_what_could_not_be_done_is_1(
     for codes, status in ((WRONG, 2), (FAILED, 1)):
         for code in codes if every_code else _some(codes, name):
             _refusing(daemon, code)
-            result = run(*line.split())
+            result = run(*shlex.split(line))
             assert (result.exit_code, result.stdout) == (status, ""), (line, code)
-            as_json = run(*line.split(), *(() if line == "get x" else ("--json",)))
+            as_json = run(*shlex.split(line), *(() if line == "get x" else ("--json",)))
             assert as_json.exit_code == status
 
 
@@ -182,4 +182,4 @@ def test_a_file_that_is_missing_or_none_is_1(
     monkeypatch.chdir(tmp_path)
     daemon.answers["GET", "/v1/items/x/payload"] = Answer(body=b"abc")
     _refusing(daemon, ErrorCode.NO_SUCH_ITEM)
-    assert run(*line.split()).exit_code == 1
+    assert run(*shlex.split(line)).exit_code == 1

@@ -24,7 +24,7 @@ from tests.cli.conftest import REPOSITORY
 
 Pkn = Callable[..., subprocess.CompletedProcess[str]]
 
-_SYSTEMCTL = r"""#!PYTHON
+_SYSTEMCTL = r"""
 import configparser, os, re, subprocess, sys
 from pathlib import Path
 
@@ -55,7 +55,9 @@ def pkn(tmp_path: Path, home: Path) -> Iterator[Pkn]:
     """The command in a home whose name needs quoting, on a system with a stand-in for systemd."""
     programs = tmp_path / "bin"
     programs.mkdir()
-    (programs / "systemctl").write_text(_SYSTEMCTL.replace("PYTHON", sys.executable, 1))
+    (programs / "systemctl.py").write_text(_SYSTEMCTL)
+    # The first line cannot name a Python with a space in its path.
+    (programs / "systemctl").write_text(f'#!/bin/sh\nexec "{sys.executable}" "$0.py" "$@"\n')
     (programs / "systemctl").chmod(0o755)
     named = home / 'a "b" 5% $x'
     environment = {

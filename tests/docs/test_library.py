@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 from openapi_schema_validator import OAS32Validator
-from openapi_spec_validator import validate
 
 import pkn_client
 from pkn_cli import failures
@@ -162,9 +161,12 @@ async def test_every_route_is_served_and_its_reply_fits_the_document(home: Path,
 
 
 @pytest.mark.slow
+@pytest.mark.needs("openapi_spec_validator")
 @sizes("step", 10, 1)
 def test_the_document_is_valid_openapi(step: int) -> None:
     """One generator writes all paths and schemas, so the quick run checks a sample of them."""
+    from openapi_spec_validator import validate
+
     paths, schemas = list(OPENAPI["paths"].items()), list(OPENAPI["components"]["schemas"].items())
     sample: dict[str, Any] = {name: {} for name, _ in schemas} | dict(schemas[::step])
     components = OPENAPI["components"] | {"schemas": sample}

@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
 
-import pycddl  # type: ignore[import-untyped]
 import pytest
 
 from pkn_protocol.channel import messages as m
@@ -31,6 +31,11 @@ from pkn_protocol.teams.changes import (
 from tests.protocol.teams.history import CIRCLE, Machine
 from tests.support.messages import HANDSHAKE, OPEN
 from tests.support.record_limits import TAKEN_AND_REFUSED, block
+
+with suppress(ModuleNotFoundError):
+    import pycddl
+
+pytestmark = pytest.mark.needs("pycddl")
 
 ROOT = Path(__file__).resolve().parents[2]
 MESSAGES, RECORDS = (

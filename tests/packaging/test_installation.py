@@ -32,7 +32,6 @@ PLATFORMS = (
     "aarch64-pc-windows-msvc",
 )
 NOT_SERVED = {
-    ("x86_64-pc-windows-msvc", "3.15"),
     ("x86_64-apple-darwin", "3.15"),
     *(("aarch64-pc-windows-msvc", one) for one in VERSIONS if one != "3.14"),
 }
@@ -43,12 +42,9 @@ _TOOLS = (
     "pytest-timeout",
     "hypothesis",
     "psutil",
-    "pycddl",
     "playwright",
     "axe-playwright-python",
 )
-_HYPOTHESIS_ON_3_15 = "-Wignore:It looks like `register_random` was passed"
-"""Hypothesis warns there of an object of its own."""
 _FORMATS = ("tests/protocol/text/test_vectors.py", "tests/protocol/records", "tests/docs/test_readme.py")
 _USE = (
     *_FORMATS,
@@ -152,6 +148,15 @@ def test_each_platform_has_all_wheels(platform: str) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("platform", [name for name in PLATFORMS if name != "aarch64-pc-windows-msvc"])
+def test_the_tests_need_no_compiler_either(platform: str) -> None:
+    for version in VERSIONS:
+        if (platform, version) not in NOT_SERVED:
+            target = ("--python-platform", platform, "--python-version", version, "--python", sys.executable)
+            _run(UV, "pip", "compile", "requirements/dev.txt", "--only-binary=:all:", *target)
+
+
+@pytest.mark.long
 def test_it_works_on_the_newest_python(wheel: Path, tmp_path: Path) -> None:
     python = VERSIONS[-1]
     if shutil.which("micromamba") and not shutil.which(f"python{python}"):
@@ -182,7 +187,7 @@ def _test_installed(folder: Path, python: str, installs, tests, without: str | N
         _run(UV, "pip", "install", "--python", inside, "--only-binary=:all:", *packages)
     for file in folder.rglob(without) if without else ():
         file.unlink()
-    options = ("-q", "--tb=short", "-p", "no:cacheprovider", "-m", "not long", _HYPOTHESIS_ON_3_15)
+    options = ("-q", "--tb=short", "-p", "no:cacheprovider", "-m", "not long")
     _run(inside, "-m", "pytest", *options, *tests)
 
 

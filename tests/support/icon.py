@@ -8,6 +8,7 @@ from pathlib import Path
 from urllib.error import HTTPError
 from urllib.parse import urljoin
 
+from pkn_system import system
 from tests.support.harness import wait_for
 
 QUIET_SETTINGS = 'listen = "127.0.0.1:0"\nmdns = false\nopen_port = false\n'
@@ -20,7 +21,8 @@ class Account:
     def __init__(self, folder: Path, user: str = "a user") -> None:
         self.user, self.programs = folder / user, folder / "programs"
         self.data = self.user / ".local" / "share"
-        self.home = self.data / "pkn"
+        assert system.usual_data_folder is not None
+        self.home = self.user / system.usual_data_folder.removeprefix("~/")
         self.entry = self.data / "applications" / "pkn.desktop"
         self.home.mkdir(0o700, parents=True)
         (self.home / "config.toml").write_text(QUIET_SETTINGS)

@@ -100,11 +100,12 @@ async def test_another_user_who_got_through_is_refused_by_the_daemon(server: Ser
 
 @pytest.mark.slow
 @pytest.mark.needs("root")
-def test_a_socket_of_another_user_is_refused_by_the_client(tmp_path: Path) -> None:
-    path = tmp_path / "s"
+def test_a_socket_of_another_user_is_refused_by_the_client(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    path = Path("s")
     tmp_path.chmod(0o777)
-    for folder in tmp_path.parents[:-1]:
-        folder.chmod(folder.stat().st_mode | 0o011)
     with subprocess.Popen(
         [sys.executable, "-I", "-S", "-c", _BECOME_NOBODY + _LISTEN, str(path)], stdout=subprocess.PIPE
     ) as other:
@@ -116,11 +117,12 @@ def test_a_socket_of_another_user_is_refused_by_the_client(tmp_path: Path) -> No
                 check_peer(sys.platform, client.getsockopt, os.geteuid())
 
 
-def test_ones_own_socket_is_accepted(tmp_path: Path) -> None:
+def test_ones_own_socket_is_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)  # the whole path can be too long for a socket
     with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as client:
-        listener.bind(str(tmp_path / "s"))
+        listener.bind("s")
         listener.listen()
-        client.connect(str(tmp_path / "s"))
+        client.connect("s")
         check_peer(sys.platform, client.getsockopt, os.geteuid())
 
 
@@ -151,10 +153,12 @@ async def test_the_socket_of_a_dead_daemon_is_replaced(home: Home, services: Ser
 
 
 def test_a_file_in_the_sockets_place_is_not_deleted(home: Home) -> None:
+    home.socket.parent.mkdir(0o700, exist_ok=True)
     home.socket.write_text("mine")
     with pytest.raises(SocketUnusable):
         bind(home.socket)
     assert home.socket.read_text() == "mine"
+    home.socket.unlink()
 
 
 async def test_a_home_with_a_long_path_has_its_socket_in_a_private_folder(
