@@ -8,7 +8,6 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Sequence
-from os.path import commonprefix
 
 from markdown_it import MarkdownIt
 from markdown_it.rules_block import StateBlock
@@ -16,6 +15,7 @@ from markdown_it.rules_core import StateCore, block
 from markdown_it.token import Token
 
 from pkn_protocol.text.conflicts import BEGIN, END, Dispute, disputes_in, split_lines
+from pknd.base.prefixes import common_prefix
 from pknd.formats.html.wordings import NOTHING, as_written, frame
 
 _Line = tuple[str, int]
@@ -82,7 +82,7 @@ def _parted(
         before, after = within.get(begin), within.get(end)
         head = _head(sample, before, begin)
         written = [lines[at] for one in place.wordings for at in one if lines[at].strip()]
-        indent = commonprefix([_indent(one) for one in head[:1] or written])  # noqa: RUF071 - no paths
+        indent = common_prefix(*map(_indent, head[:1] or written))
         if any(one.type == "code_block" for one in filter(None, (before, after))):
             indent = ""
         around += [(lines[at], at) for at in range(done, place.begin)]

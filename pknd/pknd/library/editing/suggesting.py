@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from os.path import commonprefix
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
@@ -18,6 +17,7 @@ from pkn_protocol.teams.team import readers_of as circle_readers
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.patches import diff_of, hunks_of
 from pknd.base.errors import DomainError
+from pknd.base.prefixes import common_prefix
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.contents.reader import ContentReader
@@ -212,8 +212,8 @@ def _in_words(patch: Patch) -> str:
     parts += [f"Remove the tag {tag}" for tag in patch.tags_removed]
     for hunk in hunks_of(patch.diff) or ():
         old, new = (" ".join(" ".join(lines).split()) for lines in (hunk.old, hunk.new))
-        same = len(commonprefix([old, new]))  # noqa: RUF071 - these are no paths
-        tail = len(commonprefix([old[same:][::-1], new[same:][::-1]]))  # noqa: RUF071
+        same = len(common_prefix(old, new))
+        tail = len(common_prefix(old[same:][::-1], new[same:][::-1]))
         begin, cut = max(same - _AROUND_CHARS, 0), max(tail - _AROUND_CHARS, 0)
         for label, side in (("Before", old), ("After", new)):
             parts.append(

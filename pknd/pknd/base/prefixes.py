@@ -1,0 +1,8 @@
+"""The common beginning of texts. Python 3.15 deprecates its own function for that."""
+
+from __future__ import annotations
+
+
+def common_prefix(*texts: str) -> str:
+    first, last = min(texts, default=""), max(texts, default="")
+    return next((first[:at] for at, character in enumerate(first) if character != last[at]), first)
