@@ -145,6 +145,12 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
     note_guests(app, mailbox)
     if not mailbox.address:
         app.note(f"to use it here: {_naming(mailbox.circle)}")
+    elif mailbox.unconfirmed:
+        app.note(f"an admin has changed the mailbox, so confirm its place: {_naming(mailbox.circle)}")
+    elif mailbox.left_behind:
+        app.note(
+            f'the members may still use "{harmless(mailbox.left_behind)}"; a new --hint moves it for all'
+        )
     elif not mailbox.last_receipt:
         app.note("each member needs access to the place, and names it on their own computer")
 

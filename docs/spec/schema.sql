@@ -547,7 +547,8 @@ CREATE TABLE mailbox (
     problem TEXT NOT NULL DEFAULT '',
     advice TEXT NOT NULL DEFAULT '',
     refusals INTEGER NOT NULL DEFAULT 0,
-    refused_at INTEGER NOT NULL DEFAULT 0
+    refused_at INTEGER NOT NULL DEFAULT 0,
+    confirmed BLOB
 );
 
 CREATE TABLE mailbox_file (

@@ -90,6 +90,8 @@ class MailboxDesk:
             pending_removals=tuple(sorted(view.name(person)[0] for person in state.pending_removals)),
             removal_vanished=state.removal_vanished,
             moved=state.moved,
+            unconfirmed=state.unconfirmed,
+            left_behind=state.left_behind,
             followed=tuple(sorted(view.name(person)[0] for person in state.followed)),
             not_followed=tuple(sorted(view.name(person)[0] for person in state.not_followed)),
             unreadable=state.unreadable,

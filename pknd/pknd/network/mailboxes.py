@@ -84,6 +84,8 @@ class Mailboxes:
         boxes = self._service.named if self._service else []
         if (box := next((one for one in boxes if one.carries(audience)), None)) is None:
             return TEAMS_ONLY if boxes and audience not in self._around.people.view.circles else None
+        if box.is_unconfirmed and not (box.saved.left_at or box.saved.problem):
+            return "the mailbox may have moved, so confirm its place"
         if box.unreadable and not (box.saved.left_at or box.saved.problem or box.found.halted_by):
             return "the mailbox has files that cannot be read"
         if box.trouble:

@@ -87,6 +87,10 @@ class Mailbox:
     guests: tuple[LateGuest, ...] = ()
     undecided: tuple[str, ...] = ()
     """The work and requests that wait there for the user's decision, also in the reply to a stop or end."""
+    unconfirmed: bool = False
+    """An admin has changed the place or hint, and `address` may be wrong. Naming a place ends this."""
+    left_behind: str | None = None
+    """The place that this admin has left without a new hint. The members may still use it."""
 
 
 MAILBOX = Route("GET /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Show a circle's mailbox")

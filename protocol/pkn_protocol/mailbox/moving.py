@@ -23,6 +23,24 @@ def is_left(
     return was_here or has_notice(team, entries) or not later
 
 
+def is_confirmed(team: Team, entries: Collection[Entry], confirmed: Cid | None) -> bool:
+    """Tell whether a place is that of the admin who last updated the mailbox. It was after `confirmed`."""
+    if (update := team.mailbox_update) is None or update == confirmed:
+        return True
+    return team.log[update].by in updated_devices(team, entries)
+
+
+def updated_devices(team: Team, entries: Collection[Entry]) -> set[DeviceId]:
+    """Find the devices that have used a place since the last update."""
+    log, update = team.log, team.mailbox_update
+    letters = (entry.cover for entry in entries if entry.kind is Kind.LETTER and entry.cover)
+    return {
+        cover.device
+        for cover in letters
+        if update and any(head == update or (head in log and log.knows(head, update)) for head in cover.heads)
+    }
+
+
 def has_notice(team: Team, entries: Collection[Entry]) -> bool:
     notices = (one.cover for one in entries if one.kind is Kind.NOTICE and one.cover)
     return any(one.heads == (team.mailbox_move,) and one.author in team.admins for one in notices)

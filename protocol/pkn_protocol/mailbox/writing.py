@@ -131,6 +131,17 @@ def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
     return plans
 
 
+def plan_update_notice(shelf: Shelf) -> list[LetterPlan]:
+    """Keep an admin's notice in a place that she has left without a move, so that members check theirs."""
+    here, update = shelf.here, shelf.here.team.mailbox_update
+    if update is None or not here.is_member or here.me not in here.team.admins:
+        return []
+    keys = [key for person in sorted(here.team.people) for key in _recipients(here, person)]
+    if (digest := derive(b"digest", update, *keys)) in {file.cover.digest for file in shelf.own(Kind.NOTICE)}:
+        return []
+    return [LetterPlan(Kind.NOTICE, here.make_cover(digest=digest), dict.fromkeys(keys, ()))]
+
+
 def plan_posting(shelf: Shelf, *, has_turn: bool, limit: int | None = None) -> Posting:
     """Post the records that no sound pack has, and replace packs (rules 6 to 8).
 

@@ -100,6 +100,19 @@ class Team:
         return max(moves, key=log.order, default=None)
 
     @cached_property
+    def mailbox_changes(self) -> list[Change]:
+        """The changes of the mailbox that count, the deciding one last."""
+        changes = (change for change, _ in self.log.admin_acts(Mailbox) if not self.log.is_void(change.id))
+        return sorted(changes, key=lambda change: self.log.order(change.id))
+
+    @property
+    def mailbox_update(self) -> Cid | None:
+        """The deciding change, if it may have changed the place without a move."""
+        if len(changes := self.mailbox_changes) < 2 or not self.mailbox:
+            return None
+        return None if self.mailbox_move in (changes[-1].id, *changes[-1].parents) else changes[-1].id
+
+    @cached_property
     def removers(self) -> frozenset[AuthorId]:
         """The people who are or were admins."""
         return frozenset(

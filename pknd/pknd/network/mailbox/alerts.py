@@ -71,6 +71,11 @@ def mailbox_alerts(
             yield Alert("mailbox-move-untold", text, "tell the members of the new place yourself")
     if saved.left_at:
         return
+    if state.left_behind:
+        text = f'the members of {state.name} may still use "{state.left_behind}" as their mailbox'
+        yield Alert(
+            "mailbox-left-behind", text, "give a new hint to move it for all, or name that place again"
+        )
     if state.held_back:
         more = ", like others" if state.held_back[1:] else ""
         yield Alert("mailbox-too-large", f"{state.held_back[0]}{more}, and needs a connection", details)
@@ -86,6 +91,12 @@ def mailbox_alerts(
             f"{view.name(state.halted_by[0])[0]}'s computer does not count this one as a member,"
             f" so no page goes into {mailbox}",
             "ask an admin whether you were removed; a new computer is counted once theirs has been on",
+        )
+    elif state.unconfirmed:
+        yield Alert(
+            "mailbox-unconfirmed",
+            f'an admin has changed {mailbox} ({state.hint}), so confirm its place "{state.address}"',
+            Notice("", NextStep(Step.NAME_MAILBOX, {"circle": state.name})),
         )
     elif state.unreadable and not saved.problem:
         yield Alert(

@@ -15,10 +15,10 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, Entry, Status, is_within
-from pkn_protocol.mailbox.moving import followers, is_left
+from pkn_protocol.mailbox.moving import followers, is_confirmed, is_left, updated_devices
 from pkn_protocol.mailbox.receipts import has_lost_letter
 from pkn_protocol.mailbox.writing import UNREAD_MS
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.teams.team import Team
 from pknd.base import log
@@ -114,6 +114,27 @@ class Mailbox:
         )
 
     @property
+    def is_unconfirmed(self) -> bool:
+        """Whether an admin has updated the mailbox, and may use another place now."""
+        return bool(self.team and not is_confirmed(self.team, self.entries, self.saved.confirmed))
+
+    @property
+    def is_left_alone(self) -> bool:
+        """Whether this admin has named another place without a move, so that members may still be here."""
+        saved, team = self.saved, self.team
+        return bool(saved.is_replaced and team and team.mailbox_update and saved.move == team.mailbox_move)
+
+    @property
+    def _is_alias(self) -> bool:
+        """Whether a replaced place shows a letter that this machine has written into the new one."""
+        is_later = self.team is not None and self.team.mailbox_update != self.saved.confirmed
+        return is_later and self._env.keys.device in self.updated_devices
+
+    @property
+    def updated_devices(self) -> set[DeviceId]:
+        return updated_devices(self.team, self.entries) if self.team else set()
+
+    @property
     def trouble(self) -> str | None:
         """The reason for which work may not travel through this place now."""
         if self.saved.left_at:
@@ -122,6 +143,8 @@ class Mailbox:
             return f"does not work: {self.saved.problem}"
         if self.found.halted_by:
             return "does not count this computer as a member"
+        if self.is_unconfirmed:
+            return "may have moved, so its place on this computer needs confirming"
         if files := self.unreadable:
             return f"has {count(len(files), 'file')} that cannot be read, such as {files[0].name}"
         return None
@@ -197,6 +220,8 @@ class Mailbox:
                         return
                     if not (await self._try_round(stamp) or await self._outlasts_end()):
                         return
+                    if self.is_left_alone and (self.saved.failure == Failure.GONE or self._is_alias):
+                        return  # The folder was renamed, or both paths lead to one place.
             finally:
                 this_round.set()
             await self._rest(stamp)
@@ -268,6 +293,7 @@ class Mailbox:
         state = replace(
             unused_state(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
             address=saved.address,
+            unconfirmed=self.is_unconfirmed,
             last_round=self._last_round,
             problem=DomainError(ErrorCode.UNREACHABLE, saved.problem, saved.advice).line()
             if saved.problem
@@ -369,6 +395,10 @@ class Mailbox:
     async def _note_move(self) -> None:
         if not self.is_left:
             await self._change(replace(self.saved, move=self.team.mailbox_move if self.team else None))
+            if self.is_unconfirmed:
+                await self.unmark()
+            elif self.team:
+                await self._change(replace(self.saved, confirmed=self.team.mailbox_update))
         elif not self.saved.left_at:
             await self._change(replace(self.saved, left_at=self._env.now()))
             await self.unmark()
@@ -395,7 +425,7 @@ class Mailbox:
         if self.team is None or self.team.mailbox is None:
             return True
         teams = self.teams
-        await rounds.run(teams, self.saved.number, began=began, is_left=self.is_left)
+        await rounds.run(teams, self.saved, began=began, is_left=self.is_left)
         if not teams[0].mailbox:
             return False
         retries = any(one.failed and one.status is not Status.RUINED for one in storage.entries)

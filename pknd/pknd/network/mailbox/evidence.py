@@ -41,10 +41,12 @@ def note_members(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None
             note_refuser(db, team.id, person, refuses=refuses)
 
 
-async def note_deliveries(env: Environment, shelf: Shelf) -> None:
+async def note_deliveries(env: Environment, shelf: Shelf, *, is_confirmed: bool) -> None:
     if not (waiting := await env.store.read(lambda db: undelivered_ids(db, shelf.here.team.id))):
         return
     stored, delivered = await asyncio.to_thread(lambda: (stored_records(shelf), delivered_records(shelf)))
+    if not is_confirmed:
+        stored = set()
 
     def work(db: sqlite3.Connection) -> None:
         note_posted(db, waiting & stored)

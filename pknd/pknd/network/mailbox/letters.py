@@ -21,7 +21,7 @@ from pkn_protocol.mailbox.reading import (
     order_letters,
 )
 from pkn_protocol.mailbox.shelf import Shelf
-from pkn_protocol.mailbox.writing import LetterPlan, plan_letters, plan_move_notices
+from pkn_protocol.mailbox.writing import LetterPlan, plan_letters
 from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Profile, Record
 from pkn_protocol.teams.changes import Change, verified_changes
@@ -165,9 +165,12 @@ class LetterReader:
 
 
 async def write_letters(
-    around: Surroundings, storage: Storage, shelf: Shelf, *, is_left: bool = False
+    around: Surroundings,
+    storage: Storage,
+    shelf: Shelf,
+    planner: Callable[[Shelf], list[LetterPlan]] = plan_letters,
 ) -> None:
-    for plan in await asyncio.to_thread(plan_move_notices if is_left else plan_letters, shelf):
+    for plan in await asyncio.to_thread(planner, shelf):
         letter, keys = await around.env.store.read(partial(_compose, team=shelf.here.team, plan=plan))
         seal = partial(seal_letter, plan.kind, plan.cover, letter, keys)
         storage.catalogue.put(await storage.write(plan.kind, plan.cover, seal))

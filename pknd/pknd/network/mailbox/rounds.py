@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.moving import is_confirmed
 from pkn_protocol.mailbox.reading import (
     cover_secrets,
     dropped_packs,
@@ -18,7 +19,17 @@ from pkn_protocol.mailbox.reading import (
 )
 from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
 from pkn_protocol.mailbox.shelf import Shelf, Standpoint
-from pkn_protocol.mailbox.writing import KEPT_MS, Posting, Turn, mark_void, plan_deletions, plan_posting
+from pkn_protocol.mailbox.writing import (
+    KEPT_MS,
+    Posting,
+    Turn,
+    mark_void,
+    plan_deletions,
+    plan_letters,
+    plan_move_notices,
+    plan_posting,
+    plan_update_notice,
+)
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.teams.team import Team
@@ -37,6 +48,7 @@ from pknd.network.mailbox.uploads import UploadLimit
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.settings import UNREAD_WORK
+from pknd.storage.store.social.mailboxes import SavedMailbox
 
 _FILES_SECONDS = 10.0
 """After so long, further large files wait for the next round, so that pages do not."""
@@ -57,7 +69,7 @@ class Rounds:
         self._accepted: set[Cid] = set()
         """The store may refuse an accepted record, which then needs no further decision."""
 
-    async def run(self, teams: Sequence[Team], number: int, *, began: int, is_left: bool) -> None:
+    async def run(self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_left: bool) -> None:
         """Read all before anything is written: a full storage must still deliver."""
         storage, has_turn = self._storage, self.turn.has_come(began)
         self._limit.expire(began)
@@ -74,16 +86,19 @@ class Rounds:
         await self._around.changes.keep_up()
         if views != self._env.store.changes.count(Topic.PEOPLE):
             heres = [await self._standpoint(team) for team in teams]
-        await self._note_unread(heres, packs, number)
+        await self._note_unread(heres, packs, saved.number)
         self._note_leftovers(list(map(self._shelf, heres)))
         self._found.is_read_since_move |= is_left and not storage.problem()
-        if heres[0].team.mailbox_move != teams[0].mailbox_move:
+        if heres[0].team.mailbox_changes != teams[0].mailbox_changes:
             self.again_at = self._env.now()  # The place must be judged again.
         elif is_left or not teams[0].mailbox:
-            await write_letters(self._around, storage, self._shelf(heres[0]), is_left=is_left)
+            notices = plan_update_notice if saved.move == teams[0].mailbox_move else plan_move_notices
+            await write_letters(
+                self._around, storage, self._shelf(heres[0]), notices if is_left else plan_letters
+            )
             await self._move_files(heres, [Posting()] * len(heres))
         else:
-            await self._post(heres, packs, began=began, has_turn=has_turn)
+            await self._post(heres, packs, saved, began=began, has_turn=has_turn)
 
     async def take_unread(self, team: Team, people: Collection[AuthorId]) -> None:
         packs, shelf = await self._packs([team]), self._shelf(await self._standpoint(team))
@@ -152,7 +167,9 @@ class Rounds:
         if rows != stored:
             await self._env.store.write(lambda db: UNREAD_WORK.of(number).put(db, rows))
 
-    async def _post(self, heres: Sequence[Standpoint], packs: Packs, *, began: int, has_turn: bool) -> None:
+    async def _post(
+        self, heres: Sequence[Standpoint], packs: Packs, saved: SavedMailbox, *, began: int, has_turn: bool
+    ) -> None:
         try:
             postings = [await self._write(here, packs, has_turn=has_turn) for here in heres]
             waits, members = any(one.waits for one in postings), len(heres[0].team.people)
@@ -163,8 +180,9 @@ class Rounds:
             else:
                 self.again_at = self._env.now()
         finally:
+            confirmed = is_confirmed(heres[0].team, self._storage.entries, saved.confirmed)
             for here in heres:
-                await note_deliveries(self._env, self._shelf(here))
+                await note_deliveries(self._env, self._shelf(here), is_confirmed=confirmed)
             self._found.held_back = await self._env.store.read(
                 lambda db: {one.team.id: dict(self._limit.held_back(db, one)) for one in heres}
             )

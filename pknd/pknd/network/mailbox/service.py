@@ -73,6 +73,13 @@ class MailboxService:
     def places_of(self, box: Mailbox) -> list[Mailbox]:
         return [one for one in self.boxes if one is box or _is_same_team(one.saved, box.saved)]
 
+    def _members_place(self, box: Mailbox) -> str | None:
+        """Find the place that this admin has left without a move, unless a member has followed to `box`."""
+        if box.updated_devices - {self._env.keys.device} or not (box.team and len(box.team.people) > 1):
+            return None
+        left = (old.saved.address for old in self.places_of(box) if old.is_left_alone)
+        return next((address for address in left if address != box.saved.address), None)
+
     async def state(self, box: Mailbox) -> MailboxState:
         guests = {guest.id: guest for one in self.places_of(box) for guest in one.guests.values()}
         shown = tuple(guests.values())[:MOST_SHOWN]
@@ -83,7 +90,9 @@ class MailboxService:
         ]
         if more := undecided[MOST_SHOWN:]:
             undecided[MOST_SHOWN:] = [count(len(more), "other")]
-        return replace(await box.state(), guests=shown, undecided=tuple(undecided))
+        return replace(
+            await box.state(), guests=shown, undecided=tuple(undecided), left_behind=self._members_place(box)
+        )
 
     async def decide(self, ref: str, decision: GuestDecision) -> None:
         circle = find_own_circle(self._people.view, ref)
@@ -125,7 +134,7 @@ class MailboxService:
             for box in list(self.boxes)
             for alert in mailbox_alerts(
                 box,
-                await box.state(),
+                replace(await box.state(), left_behind=self._members_place(box)),
                 self._people.view,
                 self._env.now(),
                 has_work=bool(await box.unread_work()),
@@ -158,14 +167,32 @@ class MailboxService:
             if circle is not None and (said or me in circle.admins) and not yes:
                 self._check_owner(box, circle)
             moves = bool(said) and self._judge_place(box, is_new_hint=hint not in (None, said), yes=yes)
-            if circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
+            moves |= said == "" and not _has_team_files(box)
+            if circle and said and hint in (None, said) and self._is_admins_new_place(box):
+                # A later letter in the old place would confirm it to the members.
+                for old in self.places_of(box):
+                    await old.retire()
+                await self._write_act(circle, said)
+            elif circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
                 if me not in circle.admins:
                     admins = self._people.view.listed(circle.admins, " or ") or "an admin"
                     raise conflict(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
                 await self._write_act(circle, hint or _usual_hint(box.saved.address), moves=moves)
-            box.saved = replace(box.saved, move=box.team.mailbox_move if box.team else None)
+            if team := box.team:
+                box.saved = replace(box.saved, move=team.mailbox_move, confirmed=team.mailbox_update)
+        if self._members_place(box):
+            await box.flush()  # Its new letter tells whether the old path leads to the same place.
         await asyncio.gather(*(one.flush() for one in self.places_of(box)))
         return await self.state(box)
+
+    def _is_admins_new_place(self, box: Mailbox) -> bool:
+        """Tell whether an admin leaves the team's place, and does not just follow a colleague."""
+        team, keys = box.teams[0], self._env.keys
+        if keys.author not in team.admins or box.waits_until:
+            return False
+        if (old := next((named for named in self.named if named.saved.circle == team.id), None)) is None:
+            return team.mailbox_changes[-1].by == keys.device
+        return old.saved.address != box.saved.address and not (old.is_left or old.is_unconfirmed)
 
     def _check_owner(self, box: Mailbox, circle: AnyCircle) -> None:
         """Ask before a place is taken that has letters of other teams only."""
@@ -181,8 +208,8 @@ class MailboxService:
         old = next((one for one in self.named if one.saved.circle == team.id), None)
         is_in_use = old is not None and not old.is_left
         if old and is_in_use and old.saved.address == address:
-            return False
-        is_ours = any(one.cover and one.cover.secret in team.log for one in box.entries)
+            return is_new_hint and self._members_place(box) is not None
+        is_ours = _has_team_files(box)
         is_doubtful = is_left(team, box.entries, None)
         if is_new_hint:
             return is_in_use or is_doubtful or not is_ours
@@ -325,6 +352,10 @@ class MailboxService:
             if circles_called(known, view, " ".join(ref.split())):
                 return find_circle(view, ref, known)
         return None
+
+
+def _has_team_files(box: Mailbox) -> bool:
+    return any(entry.cover and box.team and entry.cover.secret in box.team.log for entry in box.entries)
 
 
 def _is_same_team(old: SavedMailbox, new: SavedMailbox) -> bool:

@@ -43,6 +43,8 @@ class MailboxState:
     pending_removals: tuple[AuthorId, ...] = ()
     removal_vanished: bool = False
     moved: bool = False
+    unconfirmed: bool = False
+    left_behind: str | None = None
     followed: tuple[AuthorId, ...] = ()
     not_followed: tuple[AuthorId, ...] = ()
     unreadable: int = 0

@@ -35,6 +35,8 @@ class SavedMailbox:
     refusals: int = 0
     """Failed logins in a row."""
     refused_at: int = 0
+    confirmed: Cid | None = None
+    """The last update after which this place was known to be the team's."""
 
 
 def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:
