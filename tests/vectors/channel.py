@@ -99,6 +99,42 @@ def _messages() -> list[tuple[str, m.Message]]:
         ("a copy that was confirmed a day ago", m.Records((b"one block",), age_ms=86_400_000)),
         ("a content beyond the day's limit", m.Records((), lacks="limit")),
         ("forwarded answers with gaps", m.Answers((), 2, partial=True, cut=True)),
+        (
+            "a forwarded query as typed, with dates",
+            m.Ask(
+                bytes(16),
+                "wing",
+                (),
+                (),
+                (),
+                0,
+                1,
+                10,
+                0,
+                4096,
+                0,
+                1200,
+                as_typed=True,
+                dated_from="2019",
+                dated_until="2019-03-31",
+                public=True,
+            ),
+        ),
+        (
+            "answers with details",
+            m.Answers(
+                tuple(
+                    m.AnswerHit(CID, 1500, "", (), True, detail)
+                    for detail in (
+                        None,
+                        m.HitDetail(1_250_000, page=73),
+                        m.HitDetail(9, seconds=0, corrected=(("wnig", "wing"),)),
+                    )
+                ),
+                1,
+            ),
+        ),
+        ("a want of a sender who knows others", m.Want(2, 1, (), knows_others=True)),
         ("a push", m.Push(ANN, (b"one block", b"another"), hops=3)),
         ("a push from an unknown distance", m.Push(ANN, (b"one block",))),
         ("a whole want", m.Want(1, 0, (m.WantEntry(ANN), m.WantEntry(few[0]), floor))),
@@ -147,6 +183,7 @@ def _malformed() -> Iterator[tuple[str, dict[str, Value], str]]:
         ("a graft without an author", {"t": "g", "d": b"\x01"}),
         ("a prune to nobody", {"t": "x", "d": b"\x00" + ANN}),
         ("a prune with a short id", {"t": "x", "d": b"\x01" + ANN + short}),
+        ("a detail without its relevance", {"t": "answers", "asked": 1, "details": [{"hit": 0}]}),
         ("a distance of 256", {"t": "p", "a": ANN, "b": [b"block"], "h": 256}),
         ("a push of an empty block", {"t": "p", "a": ANN, "b": [b""]}),
         ("a push by an author of 7 bytes", {"t": "p", "a": ANN[:7], "b": [b"block"]}),

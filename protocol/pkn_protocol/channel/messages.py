@@ -114,6 +114,8 @@ class Want:
     add: tuple[WantEntry, ...]
     drop: tuple[bytes, ...] = ()
     more: bool = False
+    knows_others: bool = False
+    """The sender has friends or colleagues whom this want does not name."""
 
 
 @value_class
@@ -453,6 +455,24 @@ class Ask:
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
     seen: tuple[bytes, ...] = ()
     """Those who are asked already, as 8-byte hashes keyed by the query's id: a forwarder leaves them out."""
+    as_typed: bool = False
+    dated_from: str | None = None
+    dated_until: str | None = None
+    public: bool = False
+    """The answer may depend on public items alone."""
+
+
+@value_class
+class HitDetail:
+    """The holder's findings on a hit. `relevance` is in millionths.
+
+    `corrected` has pairs of a typed word and the word that the item has instead.
+    """
+
+    relevance: int
+    page: int | None = None
+    seconds: int | None = None
+    corrected: tuple[tuple[str, str], ...] = ()
 
 
 @value_class
@@ -465,6 +485,7 @@ class AnswerHit:
     passage: str
     marks: tuple[int, ...]
     confirmed: bool
+    detail: HitDetail | None = None
 
 
 @value_class

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import CLIENT, SERVER
@@ -50,6 +51,7 @@ class Agreement:
         self.wanted: Wanted = {}
         self.number = 0
         self.peer = PeerWant()
+        self._knows_others = self._peer_knows_others = False
         self.proven: frozenset[bytes] = frozenset()
         self.bare: frozenset[bytes] = frozenset()
         """The proven keys that the peer holds without knowing who is in their epochs."""
@@ -71,31 +73,36 @@ class Agreement:
 
     @property
     def wants_others(self) -> bool:
-        return not self.ready or not self.peer.floors.keys() <= self._authors.keys()
+        return (
+            not self.ready or self._peer_knows_others or not self.peer.floors.keys() <= self._authors.keys()
+        )
 
-    def tell(self, wanted: Wanted) -> list[Want]:
+    def tell(self, wanted: Wanted, *, knows_others: bool = False) -> list[Want]:
         """Return the messages that update the peer on this side's want."""
-        if self.number and wanted == self.wanted:
+        if self.number and wanted == self.wanted and knows_others == self._knows_others:
             return []
-        before, self.wanted = self.wanted, wanted
+        before, self.wanted, self._knows_others = self.wanted, wanted, knows_others
         self._authors = {self._pair.hash(author): author for author in wanted}
         self._queries.clear()
         self.number += 1
         if self.number > 1:
             change = want_changes(self.number - 1, before, wanted, self._pair)
             if change is not None:
-                return [change]
-        return list(whole_want(self.number, wanted, self._pair))
+                return self._flagged([change])
+        return self._flagged(whole_want(self.number, wanted, self._pair))
 
     def tell_again(self) -> list[Want]:
         """Return the whole want again, for a peer that seems to have missed it."""
         self.number += 1
         self._queries.clear()
-        return list(whole_want(self.number, self.wanted, self._pair))
+        return self._flagged(whole_want(self.number, self.wanted, self._pair))
+
+    def _flagged(self, messages: Iterable[Want]) -> list[Want]:
+        return [replace(message, knows_others=self._knows_others) for message in messages]
 
     def hear(self, message: Want) -> bool:
         """Apply a want message, and tell whether the want is complete. Raises ChannelError."""
-        self.peer = changed_by(self.peer, message)
+        self.peer, self._peer_knows_others = changed_by(self.peer, message), message.knows_others
         self._queries.clear()
         return not self.peer.partial
 

@@ -45,6 +45,16 @@ class Shared:
             self._near = horizon, wanted_from(horizon, author)
         return self._near[1]
 
+    def knows_others(self, author: AuthorId, wanted: Wanted) -> bool:
+        """Tell whether a want leaves out friends or colleagues of the user. A stranger is not told."""
+        horizon, teams = self.horizon, [circle for circle in self.circles.values() if circle.open]
+        people = {team.owner for team in teams}.union(*{team.members or frozenset() for team in teams})
+        if author not in horizon.distances:
+            if author not in people:
+                return False
+            people.update(horizon.distances)
+        return any(person not in wanted for person in people - horizon.blocked - horizon.paused)
+
 
 class Negotiation:
     """One connection's negotiation. Each change of the agreement triggers a comparison."""
@@ -117,7 +127,8 @@ class Negotiation:
         return min((time for time in (want, again, self._prove_at) if time is not None), default=None)
 
     def _tell_wants(self) -> None:
-        messages = self._agreement.tell(self._shared.wanted_from(self._author))
+        wanted = self._shared.wanted_from(self._author)
+        messages = self._agreement.tell(wanted, knows_others=self._shared.knows_others(self._author, wanted))
         if messages:
             self._comparisons.wants_changed()
         for message in messages:

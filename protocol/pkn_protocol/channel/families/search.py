@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
+
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import (
     COUNT,
@@ -31,6 +34,9 @@ from pkn_protocol.records.limits import KIND_BYTES, TAG_BYTES, TAGS, TIME_MOST
 _QUERY_ID_BYTES = 16
 _WORD_BYTES = 256
 _TEXT_BYTES = 4096
+_MAX_CORRECTIONS = 3
+_MAX_POSITION = 10_000_000
+"""Of a page or a second, as in recognised words."""
 
 
 def _term(value: Value) -> m.QueryTerm:
@@ -48,6 +54,13 @@ def _write_terms(terms: tuple[m.QueryTerm, ...]) -> Value:
 
 def _phrases(f: Fields, name: str) -> tuple[tuple[str, ...], ...]:
     return tuple(texts(part, name, m.MOST_TERMS, _WORD_BYTES) for part in listed(f, name, m.MOST_TERMS))
+
+
+def _period(f: Fields, name: str) -> str | None:
+    text = f.optional_text(name, len("2019-03-01"))
+    if text is not None and not re.fullmatch("[0-9]{4}(-[0-9]{2}){0,2}", text):
+        raise BadField(f"{name}: a year, month or day is expected")
+    return text
 
 
 def _read_ask(f: Fields) -> m.Ask:
@@ -70,6 +83,10 @@ def _read_ask(f: Fields) -> m.Ask:
         author=None if author is None else AuthorId(author),
         kind=f.optional_text("kind", KIND_BYTES),
         since=f.optional_integer("since", 0, TIME_MOST),
+        as_typed=flag(f, "as_typed"),
+        dated_from=_period(f, "from"),
+        dated_until=_period(f, "until"),
+        public=flag(f, "public"),
         seen=tuple(
             checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES) for part in listed(f, "seen", m.MOST_SEEN)
         ),
@@ -97,8 +114,13 @@ def _write_ask(a: m.Ask) -> dict[str, Value]:
         fields["excluded_phrases"] = [list(phrase) for phrase in a.excluded_phrases]
     if a.seen:
         fields["seen"] = list(a.seen)
-    optional = {"author": a.author, "kind": a.kind, "since": a.since}
-    return fields | {name: value for name, value in optional.items() if value is not None}
+    fields |= _present({"author": a.author, "kind": a.kind, "since": a.since})
+    fields |= _present({"from": a.dated_from, "until": a.dated_until})
+    return fields | _present({"as_typed": a.as_typed or None, "public": a.public or None})
+
+
+def _present(fields: dict[str, Value | None]) -> dict[str, Value]:
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def _hit(value: Value) -> m.AnswerHit:
@@ -116,6 +138,43 @@ def _hit(value: Value) -> m.AnswerHit:
     )
 
 
+def _correction(value: Value) -> tuple[str, str]:
+    word, instead = checked_list(value, "corrected", 2, 2)
+    return checked_text(word, "corrected", _WORD_BYTES, 1), checked_text(instead, "corrected", _WORD_BYTES, 1)
+
+
+def _read_hits(f: Fields) -> tuple[m.AnswerHit, ...]:
+    """Released peers refuse a hit with a sixth element, so the details are a list of their own."""
+    hits = [*map(_hit, listed(f, "hits", m.MOST_HITS))]
+    for entry in map(Fields, listed(f, "details", m.MOST_HITS)):
+        at = entry.integer("hit", 0, len(hits) - 1)
+        detail = m.HitDetail(
+            entry.integer("relevance", 0, COUNT),
+            entry.optional_integer("page", 1, _MAX_POSITION),
+            entry.optional_integer("seconds", 0, _MAX_POSITION),
+            tuple(map(_correction, listed(entry, "corrected", _MAX_CORRECTIONS))),
+        )
+        hits[at] = replace(hits[at], detail=detail)
+    return tuple(hits)
+
+
+def _write_details(answers: m.Answers) -> dict[str, Value]:
+    details: list[Value] = [
+        _present(
+            {
+                "hit": at,
+                "relevance": detail.relevance,
+                "page": detail.page,
+                "seconds": detail.seconds and min(detail.seconds, _MAX_POSITION),
+                "corrected": [list(pair) for pair in detail.corrected] or None,
+            }
+        )
+        for at, hit in enumerate(answers.hits)
+        if (detail := hit.detail)
+    ]
+    return {"details": details} if details else {}
+
+
 SEARCH: Table = (
     ("query", Row(m.Ask, 64 * KIB, Stage.OPEN, _read_ask, _write_ask)),
     (
@@ -125,7 +184,7 @@ SEARCH: Table = (
             256 * KIB,
             Stage.OPEN,
             lambda f: m.Answers(
-                tuple(map(_hit, listed(f, "hits", m.MOST_HITS))),
+                _read_hits(f),
                 f.integer("asked", 0, 1024),
                 flag(f, "more"),
                 flag(f, "partial"),
@@ -133,6 +192,7 @@ SEARCH: Table = (
             ),
             lambda x: {
                 "hits": [[CidLink(h.id), h.score, h.passage, list(h.marks), h.confirmed] for h in x.hits],
+                **_write_details(x),
                 "asked": x.asked,
                 "more": x.more,
                 **{name: True for name, is_set in (("partial", x.partial), ("cut", x.cut)) if is_set},

@@ -53,6 +53,7 @@ def _read_want(fields: Fields) -> m.Want:
         (*plain, *floors),
         tuple(_hashes(fields, "d")),
         flag(fields, "m"),
+        flag(fields, "o"),
     )
 
 
@@ -68,6 +69,8 @@ def _write_want(want: m.Want) -> dict[str, Value]:
         fields["d"] = b"".join(want.drop)
     if want.more:
         fields["m"] = True
+    if want.knows_others:
+        fields["o"] = True
     return fields
 
 
