@@ -6,7 +6,7 @@ import hashlib
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from bench.payloads import text_payload
@@ -16,15 +16,17 @@ from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut
 from pkn_protocol.search.patience import PeerCandidate
-from pkn_protocol.search.query import Query, parse_query
-from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.query import parse_query
+from pkn_protocol.search.scoring import claimed_score, relevance_of
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.library.search.local import search, statistics_of, told_statistics
+from pknd.library.search.local import statistics_of
+from pknd.library.search.matcher import Matchers
+from pknd.library.search.texts import no_text
 from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
 
@@ -81,22 +83,21 @@ class Person:
 
 @dataclass(frozen=True, slots=True)
 class Share:
-    """What one person holds: `records` are all that was ever dealt, by id."""
+    """What one person holds."""
 
     person: Person
     db: sqlite3.Connection
-    records: Mapping[Cid, Record]
+    catalogue: Catalogue = field(default_factory=Catalogue)
 
-    def scores(self, query: Query, statistics: Statistics, told: Statistics) -> dict[Cid, float]:
-        """The best of the share by the figures that its owner was told. They are scored as the asker does it,
-        from the signed record, with the asker's own figures."""
-        hits = search(self.db, query, told, Filter(now=NOW), limit=TOP, text_of=lambda _db, _held: None)
-        scores = {}
-        for hit in hits:
-            score = text_score(self.records[hit.held.record.id], query, statistics)
-            if score is not None:
-                scores[hit.held.record.id] = score
-        return scores
+    def scores(self, text: str, weight: float) -> dict[Cid, float]:
+        """The best of the share, on the scale of an asker whose term weights add up to `weight`."""
+        matcher = Matchers().within(self.db, self.catalogue.subset(self.db, lambda _: True), no_text)
+        wanted = Filter(now=NOW)
+        found = matcher.match(matcher.interpret(text, wanted, TOP, as_typed=True), wanted, TOP)
+        return {
+            hit.held.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), weight)
+            for hit in found.hits[:TOP]
+        }
 
 
 @contextmanager
@@ -113,7 +114,6 @@ def dealt(
         {name: one.summary(text, number, audience) for number, (name, text) in enumerate(part.items())}
         for one, part in zip(people, shares, strict=True)
     ]
-    records = {record.id: record for part in signed for record in part.values()}
     names = {record.id: name for part in signed for name, record in part.items()}
     with ExitStack() as stack:
         made = []
@@ -125,22 +125,21 @@ def dealt(
                 for place, record in enumerate((people[other].device_record(), *signed[other].values())):
                     people[other].take(db, record, place)
             db.execute("COMMIT")
-            made.append(Share(one, db, records))
+            made.append(Share(one, db))
         yield made, names
 
 
 def ask(shares: Sequence[Share], text: str) -> tuple[list[Cid], int]:
     """The top ten that the first of the people finds, with her own statistics, and how many she asked."""
     asker, others = shares[0], {share.person.device: share for share in shares[1:]}
-    query = parse_query(text, {"en"})
-    statistics, told = statistics_of(asker.db, query), told_statistics(asker.db, query)
-    fan = FanOut(TOP, asker.scores(query, statistics, statistics))
+    weight = sum(statistics_of(asker.db, parse_query(text, {"en"})).weights())
+    fan = FanOut(TOP, asker.scores(text, weight))
     waiting: list[Effect] = fan.start(
         [PeerCandidate(device, o.person.author, 1, 0.0, True, 1.0) for device, o in others.items()], 0.0
     )
     while waiting:
         effect = waiting.pop(0)
         if isinstance(effect, AskPeer):
-            found = others[effect.device].scores(query, statistics, told)
+            found = others[effect.device].scores(text, weight)
             waiting += fan.answered(effect.device, found, 0.0)
     return fan.top(), fan.asked

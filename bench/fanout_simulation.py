@@ -144,7 +144,7 @@ class _Asking:
         return best_of(self.ranked, set(world.spam[peer]), most)
 
     def _best_held(self, peer: int, most: int) -> list[Cid]:
-        # As `pknd.library.search.local.search` puts what was asked for in vain where half its score would.
+        # The matcher puts what was asked for in vain where half its score would.
         world = self.world
         behind = world.in_vain[peer] & self.scores.keys()
         best = best_of(self.ranked, world.holds[peer], most + len(behind))

@@ -17,7 +17,8 @@ CREATE TABLE admin_record (
 
 CREATE TABLE arrival (
     seq INTEGER PRIMARY KEY AUTOINCREMENT,
-    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    is_text INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX arrival_record ON arrival(record);
 
@@ -27,6 +28,14 @@ CREATE TABLE author_total (
     items INTEGER NOT NULL,
     bytes INTEGER NOT NULL
 ) WITHOUT ROWID;
+
+CREATE TABLE awaited_text (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    seq INTEGER NOT NULL,
+    watches TEXT NOT NULL
+);
+CREATE TRIGGER awaited_text_had_come AFTER INSERT ON awaited_text
+BEGIN INSERT INTO arrival (record, is_text) SELECT doc, 1 FROM whole_document WHERE doc = new.record; END;
 
 CREATE TABLE block (
     cid BLOB PRIMARY KEY,
@@ -143,8 +152,12 @@ CREATE TRIGGER document_came AFTER INSERT ON document
     WHEN NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.doc)
     AND EXISTS (SELECT 1 FROM payload WHERE record = new.doc AND complete)
 BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.doc); END;
+CREATE TRIGGER document_listed AFTER INSERT ON document
+BEGIN INSERT INTO document_change (doc) VALUES (new.doc); END;
 CREATE TRIGGER document_text_went AFTER DELETE ON document
 BEGIN DELETE FROM document_text WHERE doc = old.doc; END;
+CREATE TRIGGER document_unlisted AFTER DELETE ON document
+BEGIN INSERT INTO document_change (doc) VALUES (old.doc); END;
 CREATE TRIGGER document_went AFTER DELETE ON document BEGIN
     DELETE FROM whole_document WHERE doc = old.doc;
     DELETE FROM unread_document WHERE doc = old.doc;
@@ -168,6 +181,13 @@ CREATE TRIGGER summary_to_embed AFTER INSERT ON document WHEN EXISTS (SELECT 1 F
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 0); END;
 CREATE TRIGGER term_vector_went AFTER DELETE ON document
     BEGIN DELETE FROM term_vector WHERE doc = old.doc; END;
+
+CREATE TABLE document_change (
+    seq INTEGER PRIMARY KEY,
+    doc INTEGER NOT NULL
+);
+CREATE TRIGGER document_change_added AFTER INSERT ON document_change WHEN new.seq % 1000 = 0
+BEGIN DELETE FROM document_change WHERE seq <= new.seq - 10000; END;
 
 CREATE TABLE document_text (
     doc INTEGER PRIMARY KEY,
@@ -852,6 +872,8 @@ CREATE TRIGGER comment_went AFTER DELETE ON record
         SELECT old.rowid WHERE NOT EXISTS (SELECT 1 FROM unread_comment WHERE record = old.rowid);
     DELETE FROM unread_comment WHERE record = old.rowid;
 END;
+CREATE TRIGGER document_resealed AFTER UPDATE OF scope ON record WHEN new.head
+BEGIN INSERT INTO document_change (doc) VALUES (new.rowid); END;
 CREATE TRIGGER news_change_3 AFTER INSERT ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
 CREATE TRIGGER news_change_4 AFTER UPDATE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
@@ -1052,7 +1074,13 @@ CREATE TABLE watch (
     kind TEXT,
     since INTEGER,
     made INTEGER NOT NULL,
-    after INTEGER NOT NULL
+    after INTEGER NOT NULL,
+    audience TEXT,
+    folder TEXT,
+    dated_from TEXT,
+    dated_until TEXT,
+    sections INTEGER NOT NULL DEFAULT 0,
+    only_texts INTEGER NOT NULL DEFAULT 0
 );
 CREATE TRIGGER news_change_22 AFTER INSERT ON watch WHEN EXISTS (SELECT 1 FROM news)
     BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
@@ -1078,6 +1106,13 @@ CREATE TABLE web_page (
 CREATE TABLE whole_document (
     doc INTEGER PRIMARY KEY
 );
+CREATE TRIGGER awaited_text_came AFTER INSERT ON whole_document
+    WHEN EXISTS (SELECT 1 FROM awaited_text)
+BEGIN
+    INSERT INTO arrival (record, is_text) SELECT awaited_text.record, 1 FROM record AS indexed_record
+    CROSS JOIN record ON record.item = indexed_record.item CROSS JOIN awaited_text ON awaited_text.record = record.rowid
+    WHERE indexed_record.rowid = new.doc AND (record.rowid = new.doc OR indexed_record.is_join);
+END;
 CREATE TRIGGER text_to_embed AFTER INSERT ON whole_document
     WHEN EXISTS (SELECT 1 FROM embedding WHERE doc = new.doc)
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 1); END;

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -82,9 +82,10 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
         distances={ANNA.author: 1},
         index=index,
     )
-    return [
-        replace(hit, passage=passage_of(db, hit.held, query, statistics, text_of)) for hit in hits[:1]
-    ] + hits[1:]
+    passage = passage_of(db, hits[0].held, query, statistics, text_of) if hits else None
+    # Where the words are in the title alone there is no passage.
+    assert passage is None or passage.marks
+    return hits
 
 
 def test_each_language_has_its_notes_and_questions() -> None:
@@ -101,8 +102,6 @@ def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words:
     hits = find(db, words)
     titles = [getattr(hit.held.record.body, "title", "") for hit in hits]
     assert titles[:1] == [title], titles[:3]
-    # Where the words are in the title alone there is no passage.
-    assert hits[0].passage is None or hits[0].passage.marks
 
 
 @pytest.mark.slow

@@ -86,7 +86,8 @@ _CONNECTION = (
     ("blocks refused in a row with 429 for that reason", _LINK.bulk_refusals, "4012"),
     (
         "cost of a query",
-        f"{budget.MOST_NODES} nodes, {budget.MOST_BYTES:,} bytes, {budget.MOST_HOPS} hops",
+        f"{budget.MOST_NODES} nodes, {budget.MOST_BYTES:,} bytes, {budget.MOST_HOPS} hops"
+        f"; {budget.MAX_COLLEAGUE_NODES} more nodes for colleagues",
         "read as this",
     ),
     ("a record's `time` ahead of the clock", f"{MOST_AHEAD_MS // 60_000} min", "hidden until then"),

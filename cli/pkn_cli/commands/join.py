@@ -18,6 +18,7 @@ from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.joins import note_searches
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
@@ -148,6 +149,7 @@ def _welcome(app: App, circle: Circle) -> None:
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {typed(f'list --team {word}')}")
+    note_searches(app, circle)
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return

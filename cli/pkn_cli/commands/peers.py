@@ -118,7 +118,7 @@ def print_peer(peer: Peer) -> None:
 def _state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
         return f"online, {way_to(peer)}" if peer.way else "online"
-    return "offline" if peer.last_seen is None else f"seen {ago(peer.last_seen)}"
+    return "not connected" if peer.last_seen is None else f"seen {ago(peer.last_seen)}"
 
 
 def _rtt(peer: Peer) -> str:

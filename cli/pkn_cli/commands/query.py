@@ -17,7 +17,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.hits import corrected, preview, print_hit
 from pkn_cli.output.items import id_of
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.terminal import is_terminal
+from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.query_words import check_words
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.query import (
@@ -80,8 +80,10 @@ def query(
     -WORD excludes a word. Double quotes make a phrase; put single quotes around them for the shell. tag:T,
     author:PERSON, kind:K and since:WHEN work like the options.
 
-    Your own disk answers first. Then your daemon asks the people within your horizon of trust, who ask
-    theirs. Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
+    Your own disk answers first. Then your daemon asks the people within your horizon of trust, and
+    your colleagues (see pkn team searches). They ask their friends. With --team only its readers are asked.
+
+    Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
     Items with the same text are one result. The best matching comment or answer stands below its item.
     """
     check_words(app, words)
@@ -115,6 +117,18 @@ def query(
         from pkn_cli.output.meaning import offer
 
         app.note(offer())
+    if result.offered_teams and can_ask() and is_terminal(sys.stdout):
+        _offer_teams(app, result.offered_teams)
+
+
+def _offer_teams(app: App, teams: tuple[str, ...]) -> None:
+    from pkn_protocol.control.circles import COLLEAGUES_SEE, SET_SEARCHES, SearchesRequest
+
+    app.note(f"Your searches can go to your colleagues too. {COLLEAGUES_SEE}")
+    for team in teams:
+        is_on = click.confirm(f"Send your searches to {harmless(team)} from now on?", err=True)
+        app.client.call(SET_SEARCHES.of(team), SearchesRequest(is_on))
+    app.note(f"to change it: {typed('team searches NAME on|off')}")
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:
@@ -151,6 +165,8 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
         app.note(f"not complete: {gaps or asked + ' in time'}; --timeout {longer:g} waits longer")
     elif gaps:
         app.note(gaps)
+    if (result.asked or result.colleagues_missed) and is_terminal(sys.stdout):
+        app.note(harmless("; ".join(result.reach())))
     meant = _did_you_mean(result)
     if not result.hits:
         alone = "no peer was asked" + ("" if local else f"; {typed()} peers shows who is near")

@@ -15,7 +15,7 @@ from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.deliveries import with_deliveries
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.joins import note_waiting_joins
+from pkn_cli.output.joins import note_searches, note_waiting_joins
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.sections import listed_name, section_lines
@@ -27,6 +27,7 @@ from pkn_protocol.control.circles import (
     ADD_TO_CIRCLE,
     CIRCLE,
     CIRCLES,
+    COLLEAGUES_SEE,
     CONTINUE_CIRCLE,
     DELETE_CIRCLE,
     END_LINKS,
@@ -36,9 +37,11 @@ from pkn_protocol.control.circles import (
     NEW_CIRCLE,
     OLDER_MEMBERS_MISS,
     REMOVE_FROM_CIRCLE,
+    SET_SEARCHES,
     Circle,
     CircleMember,
     CircleRequest,
+    SearchesRequest,
 )
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
@@ -77,7 +80,8 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     With --in, a team's admin makes a section for some of its members. A removal from the team also takes a
     person out of the section.
     """
-    _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
+    _changed(app, made := app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
+    note_searches(app, made)
     if not people and team is None:
         app.note(f"to let people join by a link: {typed(f'invite --team {system.shell_word(name)}')}")
 
@@ -302,6 +306,29 @@ def mailbox(
         )
 
 
+@team.command(
+    "searches",
+    prints="whether your searches go to the team.",
+    examples=["pkn team searches aero", "pkn team searches aero off"],
+)
+@click.argument("name")
+@click.argument("switch", metavar="[on|off]", type=click.Choice(("on", "off")), required=False)
+def searches(app: App, name: str, switch: str | None) -> None:
+    """Choose whether your searches go to a team.
+
+    Its members then see your words, and answer with the public notes of their friends. Readers are not
+    asked. Members within your horizon of trust are asked either way.
+
+    It is on for a team that you started or joined yourself. It holds for all your computers.
+    """
+    if switch is None:
+        shown = app.answer(CIRCLE.of(name))
+    else:
+        shown = app.answer(SET_SEARCHES.of(name), SearchesRequest(switch == "on"))
+    app.say(f"Your searches {'go' if shown.searches else 'do not go'} to {harmless(shown.name)}")
+    app.note(COLLEAGUES_SEE if shown.searches else "its pages are still searched on this computer")
+
+
 @team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])
 @click.argument("name")
 def unlink(app: App, name: str) -> None:
@@ -392,6 +419,7 @@ def join(app: App, name: str, yes: bool) -> None:
         question="Come along?",
     )
     _changed(app, joined)
+    note_searches(app, joined)
 
 
 @team.command(

@@ -57,7 +57,7 @@ def watch() -> None:
 # Subcommands would take "page" and "folder" from the words that can be watched for.
 _page = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
 _folder = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
-_circle = options.team("The team that has the folder.")
+_circle = options.team("The team that has the folder, or the matches.")
 
 
 @watch.command(
@@ -76,6 +76,7 @@ _circle = options.team("The team that has the folder.")
 )
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 @options.plain_filters()
+@options.dates()
 @click.option(
     "--save", "name", metavar="NAME", help="Save the question under this name; pkn news shows its matches."
 )
@@ -90,6 +91,8 @@ def watch_for(
     author: str | None,
     kind: str | None,
     since: int | None,
+    dated_from: str | None,
+    dated_until: str | None,
     name: str | None,
     item: str | None,
     folder: str | None,
@@ -99,20 +102,22 @@ def watch_for(
     """Show new items that match until Ctrl-C, or watch a page or folder.
 
     Words, phrases, exclusions and filters work as in pkn query. An item matches if it has any of the words,
-    or a whole phrase. Filters can stand alone.
+    or a whole phrase. Filters can stand alone. No typing error is corrected.
 
-    The command looks at every item that arrives on this machine from now on, yours too. If the text of an
-    item is not here, it looks for phrases in the summary.
+    The command looks at every item that arrives on this machine from now on, yours too. It asks no other
+    machine. It looks at the summary first, and again when the text arrives.
 
     With --save the question stays, also after a restart, and the command ends at once.
 
-    With --page or --folder it ends at once too. Others' edits, new pages, comments, moves and trashed
-    pages there then come to pkn news and the inbox. --author names the person whose tree has the folder.
+    With --page or --folder alone it ends at once too. Others' edits, new pages, comments, moves and
+    trashed pages there then come to pkn news and the inbox. --author names the person whose tree has the
+    folder.
     """
     check_words(app, words)
-    if (item, folder, circle) != (None, None, None):
-        if words or tags or ready or (kind, since, name) != (None, None, None):
-            raise click.UsageError("--page, --folder and --team take no words, filters, --save or --ready")
+    is_query = bool(words or tags or ready) or {kind, since, name, dated_from, dated_until} != {None}
+    if item is not None or (not is_query and (folder, circle) != (None, None)):
+        if is_query:
+            raise click.UsageError("--page takes no words, filters, --save or --ready")
         begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
         app.say(f"watching {_called(begun)}; {typed()} news shows its changes")
         return
@@ -122,6 +127,10 @@ def watch_for(
         author=author,
         kind=None if kind is None else Kind(kind),
         since=since,
+        circle=circle,
+        folder=folder,
+        dated_from=dated_from,
+        dated_until=dated_until,
     )
     if request == WatchRequest():
         raise click.UsageError("missing words to watch for")
@@ -130,6 +139,7 @@ def watch_for(
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
         app.say(f"{harmless(saved.name)} is saved; {typed()} news shows its matches")
+        app.note("it checks what arrives on this computer, and asks no other")
         return
     _print_matches(app, request, ready=ready)
 
@@ -227,7 +237,10 @@ def _options(one: Watch) -> str:
         begin = f"tag:{value}" if name == "tag" else f"{name}:"
         return any(word.startswith(begin) for word in words)
 
-    return harmless(" ".join(f"{name}:{value}" for name, value in filters if not is_typed(name, value)))
+    flags = {"team": one.circle, "folder": one.folder, "from": one.dated_from, "until": one.dated_until}
+    shown = [f"{name}:{value}" for name, value in filters if not is_typed(name, value)]
+    shown += [f"--{name} {value}" for name, value in flags.items() if value]
+    return harmless(" ".join(shown + ["(pages and notes)"] * one.only_texts))
 
 
 def _day(time_ms: int) -> str:

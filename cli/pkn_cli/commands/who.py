@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
+
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.numbers import remember_people
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -14,7 +16,7 @@ from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.people import standing
 from pkn_cli.output.references import author_name, key_ref
 from pkn_cli.output.tables import line_number
-from pkn_cli.output.terminal import dim
+from pkn_cli.output.terminal import dim, is_terminal
 from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MOST_EXPERTS, WHO, Expert, WhoRequest
 from pkn_protocol.control.people import Trust
 
@@ -49,6 +51,8 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
         app.note(corrected(word))
     if not found.people:
         app.note(f"no item on this machine is about {found.query!r}")
+    if not found.people or is_terminal(sys.stdout):
+        app.note(f"no other computer was asked; {typed('query')} asks them")
     if found.meaning_problem:
         app.note(harmless(found.meaning_problem))
 

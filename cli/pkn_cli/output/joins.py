@@ -5,9 +5,11 @@ from __future__ import annotations
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import moment
+from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JOINS, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE
+from pkn_system import system
 
 
 def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
@@ -31,3 +33,9 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
                 f"your request to join a {'team' if is_team else 'friend'} waits {awaited} "
                 f"until {moment(join.expires)}; {typed('join')} shows it"
             )
+
+
+def note_searches(app: App, team: Circle) -> None:
+    if team.searches and team.team is None:
+        app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
+        app.note(f"to keep them from it: {typed(f'team searches {system.shell_word(team.name)} off')}")

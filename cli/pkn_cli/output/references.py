@@ -122,7 +122,9 @@ def place_of_item(item: ItemSummary | ItemDetail) -> list[str]:
         return [f"{'formerly in' if item.author_left else 'in'} {harmless(item.audience)}"]
     is_blocked = item.trust is Trust.BLOCKED
     near = "" if item.trust is Trust.SELF else distance_name(item.distance, blocked=is_blocked)
-    if item.through and not is_blocked:
+    if item.colleague:
+        near = "colleague"
+    elif item.through and not is_blocked:
         near = f"through {harmless(item.through)}"
     lapsed = "" if item.unconfirmed_since is None else "unconfirmed copy"
     return [part for part in (near, lapsed, chosen_readers(item.audience)) if part]

@@ -44,6 +44,7 @@ from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.forwarding import Forwarder
+from pknd.library.search.matcher import Matchers
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.reading import TextReader
 from pknd.library.search.responder import Responder
@@ -95,17 +96,30 @@ class LibraryWing:
         go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
         self._silences = Silences()
         forwarder = Forwarder(env, people, channel, sync, self._silences, go_between.forwarded)
-        responder = Responder(env, people, forwarder, sync, fetcher.withheld)
+        matchers = Matchers(lambda: fetcher.withheld.records)
+        responder = Responder(env, people, forwarder, sync, matchers)
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
         self.shelf = Shelf(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
         self.queries = Queries(
-            env, config, people, channel, sync, fetcher, holders, meaning, self._silences, copies.results
+            env,
+            config,
+            people,
+            channel,
+            sync,
+            fetcher,
+            holders,
+            meaning,
+            self._silences,
+            copies.results,
+            matchers,
         )
-        self.discovering = discovering = Discovering(env, config, people, holders, meaning)
-        gatherer = Gatherer(env, config, people, holders, discovering.may_know)
+        self.discovering = discovering = Discovering(
+            env, config, people, holders, meaning, copies.results, matchers
+        )
+        gatherer = Gatherer(env, people, holders, discovering.may_know, matchers)
         self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
         quotes = Quotes(lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS))
@@ -126,7 +140,13 @@ class LibraryWing:
         )
         self.referrals: Referrals = Referrals(env, publisher, remarks, items.contents, discovering)
         self.news = NewsFeed(
-            env, config, people, gatherer, holders, lambda: self.sign_offs.to_read(), self.referrals.passing
+            env,
+            people,
+            gatherer,
+            holders,
+            lambda: self.sign_offs.to_read(),
+            self.referrals.passing,
+            lambda: copies.results.names,
         )
         self.recognition = Recognition(env, config, publisher, items.contents)
         self.corrections = Corrections(env.store, publisher)

@@ -81,6 +81,8 @@ class Circle:
     pages: int = 0
     files: int = 0
     """With those that are attached to pages."""
+    searches: bool = False
+    """The user's queries go to its members. A section follows its team."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +108,16 @@ class CircleRequest:
     """For a new circle: the team that it is a section of."""
 
 
+@dataclass(frozen=True, slots=True)
+class SearchesRequest:
+    on: bool
+
+
+COLLEAGUES_SEE = (
+    "Colleagues who are asked see your name, words and filters, and what you open through them."
+    " Colleagues find the public notes of each other's friends, and so learn their names."
+)
+"""Sentences for the faces, wherever the user joins a team or lets their searches go to one."""
 OLDER_MEMBERS_MISS = (
     "They still see what is in the trash or was erased by an admin. They see a move only after the page's"
     " next edit, and no order, folder titles or admins' edits of other people's notes."
@@ -122,6 +134,9 @@ NAME_ADMINS = Route("POST /v1/circles/{circle}/admin", CircleRequest, Circle, "M
 END_LINKS = Route("POST /v1/circles/{circle}/unlink", NOTHING, Circle, "End all links into a circle")
 ACCEPT_IN_CIRCLE = Route(
     "POST /v1/circles/{circle}/accept", CircleRequest, Circle, "Accept late changes by former members"
+)
+SET_SEARCHES = Route(
+    "PUT /v1/circles/{circle}/searches", SearchesRequest, Circle, "Choose whether queries go to a team"
 )
 DELETE_CIRCLE = Route("POST /v1/circles/{circle}/delete", NOTHING, Circle, "Delete an own circle")
 LEAVE_CIRCLE = Route(

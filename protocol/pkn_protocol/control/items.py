@@ -376,6 +376,8 @@ class ItemDetail:
     """The item's first writer, if `author` is a later editor."""
     author_left: bool = False
     """The item is for a circle that `author` is no longer in."""
+    colleague: bool = field(default=False, kw_only=True)
+    """The author shares a team with the user, and is not trusted."""
     conflicts: int = 0
     """The places where `text` has two wordings, between lines of `<<<<<<<`, `=======` and `>>>>>>>`."""
     awaited: tuple[Contributor, ...] = ()

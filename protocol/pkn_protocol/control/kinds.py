@@ -20,3 +20,7 @@ class Kind(StrEnum):
     BOOKMARK = "bookmark"
     QUESTION = "question"
     FILE = "file"
+
+
+TEXT_KINDS = (Kind.PAGE, Kind.NOTE)
+"""A reader sees no difference between a team's pages and its notes, so one filter has both."""

@@ -289,6 +289,13 @@ class WatchRequest:
     author: str | None = None
     kind: Kind | None = None
     since: int | None = None
+    circle: str | None = None
+    folder: str | None = None
+    dated_from: str | None = None
+    dated_until: str | None = None
+    only_texts: bool = False
+    """Only pages and notes."""
+    sections: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -305,6 +312,11 @@ class Watch:
     since: int | None
     made: int
     new: int
+    circle: str | None = None
+    folder: str | None = None
+    dated_from: str | None = None
+    dated_until: str | None = None
+    only_texts: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -174,13 +174,33 @@ class QueryResult:
     """The names of people whose budget left out a peer of theirs."""
     excluded: tuple[str, ...] = ()
     """The words and phrases that the query excludes. `hint` names them too."""
+    asked: tuple[str, ...] = ()
+    """The names of the people who got the words, in the final result."""
+    colleagues: int = 0
+    """The people whom only a team lets this query ask."""
+    colleagues_asked: int = 0
+    colleagues_missed: int = 0
+    """Those who were not asked, and may know further people."""
+    offered_teams: tuple[str, ...] = ()
+    """The teams that get no queries, because the user has not decided on that yet."""
+
+    def reach(self) -> list[str]:
+        """Say who was asked, in clauses."""
+        clauses = [f"asked {_few(self.asked)}" if self.asked else "no other computer was asked"]
+        if self.colleagues_missed:
+            noun = "colleague" if self.colleagues == 1 else "colleagues"
+            clauses += [
+                "searched the team's notes on this computer",
+                f"asked {self.colleagues_asked} of {self.colleagues} {noun} for their contacts' notes",
+            ]
+        return clauses
 
     def gaps(self) -> list[str]:
         """Say whose answers are missing, in a clause for each reason."""
         clauses = (
             (self.silent, "{} did not answer"),
             (self.silent_behind, "a contact of {} did not answer"),
-            (self.offline, "{} is offline" if len(self.offline) == 1 else "{} are offline"),
+            (self.offline, "{} was not reached" if len(self.offline) == 1 else "{} were not reached"),
             (self.unasked, "the search left out {}"),
             (self.unasked_behind, "the search left out some contacts of {}"),
         )

@@ -61,6 +61,8 @@ class ItemSummary:
     trashed_by: Contributor | None = field(default=None, kw_only=True)
     through: str | None = field(default=None, kw_only=True)
     """The name of the person through whom an item from beyond the horizon came."""
+    colleague: bool = field(default=False, kw_only=True)
+    """The author shares a team with the user, and is not trusted."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
     """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
     dated: int | None = field(default=None, kw_only=True)

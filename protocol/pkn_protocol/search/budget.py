@@ -8,6 +8,8 @@ MOST_NODES = 32
 MOST_BYTES = 64 * 1024
 MOST_HOPS = 2
 """The total budget of a query, including forwarding."""
+MAX_COLLEAGUE_NODES = 16
+"""Colleagues have a budget of their own, so that a large team takes nothing from friends."""
 _MOST_SEEN = 4096
 
 

@@ -1,7 +1,4 @@
-"""Search terms and text score, computed from the signed record alone (SPEC, Search).
-
-The asker scores every answer itself and ignores scores that peers claim.
-"""
+"""Search terms and text score, computed from the signed record alone (SPEC, Search)."""
 
 from __future__ import annotations
 

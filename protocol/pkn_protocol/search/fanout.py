@@ -11,7 +11,7 @@ from dataclasses import field, replace
 from typing import TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.budget import MAX_COLLEAGUE_NODES, Budget
 from pkn_protocol.search.patience import NOBODY_YET_MS, AskedPeer, Patience, PeerCandidate, State
 from pkn_protocol.values import dataclass, value_class
 
@@ -54,7 +54,7 @@ Effect: TypeAlias = AskPeer | TopChanged | Finished
 class FanOut:
     """The fan-out of one query. Times are milliseconds of a monotonic clock.
 
-    It asks the best peers first, AT_ONCE at a time. The caller computes scores from signed records. The query
+    It asks the best peers first, AT_ONCE at a time, and colleagues at once. The caller scores hits. The query
     ends when all asked peers have answered or failed, but for those with `silences`. The caller has the
     deadline, and calls `stop` then.
     """
@@ -75,12 +75,16 @@ class FanOut:
 
     def start(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
         """Start asking the candidates, with the local scores as a base."""
-        if self.budget.hops > 0 and self.budget.nodes > 0:
-            self._waiting = sorted(candidates, key=_order)
+        ordered = sorted(candidates, key=_order) if self.budget.hops > 0 and self.budget.nodes > 0 else []
+        self._waiting = [peer for peer in ordered if not peer.colleague]
+        colleagues = [peer for peer in ordered if peer.colleague and (peer.unknown or peer.confirms)]
+        del colleagues[MAX_COLLEAGUE_NODES:]
+        share = replace(self.budget, nodes=MAX_COLLEAGUE_NODES).divided(len(colleagues))
+        self._asked.update({peer.device: AskedPeer(peer, now) for peer in colleagues})
         self._parts = max(1, min(len(self._waiting), self.budget.nodes))
         self._nodes = self.budget.nodes
         self._patience.begin(now)
-        return self._go_on(now)
+        return [*(AskPeer(peer.device, share) for peer in colleagues), *self._go_on(now)]
 
     def answered(
         self, device: DeviceId, scores: Mapping[Cid, float], now: float, *, more: bool = False
@@ -104,7 +108,7 @@ class FanOut:
         self._changes += changed
         if changed:
             self._unchanged = 0
-        elif asked.parts == 1:
+        elif asked.parts == 1 and not asked.candidate.colleague:
             # Count each peer once, so that one peer cannot end the query with several parts.
             self._unchanged += 1
         effects: list[Effect] = [TopChanged()] if changed else []
@@ -123,7 +127,7 @@ class FanOut:
         if asked is None or asked.state is not State.WAITED_FOR or self.finished:
             return []
         asked.state = State.FAILED
-        self._nodes += 1
+        self._nodes += not asked.candidate.colleague
         return self._go_on(now)
 
     def tick(self, now: float) -> list[Effect]:
@@ -185,7 +189,9 @@ class FanOut:
     def _ask_more(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
         awaited = (asked for asked in self._waited_for() if not asked.candidate.silences)
-        on_time = sum(now < self._patience.overdue_at(asked) for asked in awaited)
+        on_time = sum(
+            now < self._patience.overdue_at(asked) for asked in awaited if not asked.candidate.colleague
+        )
         if self._unchanged >= _SETTLED_ANSWERS:
             self._waiting = [
                 candidate for candidate in self._waiting if self._may_be_worth_it(candidate, now)
@@ -214,7 +220,8 @@ class FanOut:
         if enough and not candidate.beyond:
             return Budget(0, whole.bytes, 0)
         left = max(1, min(len(self._waiting) + 1, self._nodes))
-        is_first = candidate.beyond and sum(one.candidate.beyond for one in self._asked.values()) <= AT_ONCE
+        friends = (asked.candidate for asked in self._asked.values() if not asked.candidate.colleague)
+        is_first = candidate.beyond and sum(friend.beyond for friend in friends) <= AT_ONCE
         share = _LEFT_OVER if is_first else min(_LEFT_OVER, self._nodes // left - 1)
         return replace(whole, nodes=min(max(whole.nodes, share), self._nodes - 1))
 

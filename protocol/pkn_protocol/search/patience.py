@@ -42,6 +42,7 @@ class PeerCandidate:
     - `confirms`: it probably has texts needed to confirm phrases.
     - `slow`: its last confirmation delayed a query.
     - `beyond`: it knows authors beyond the asker's horizon, of whom summaries say nothing.
+    - `colleague`: it is asked only as a member of a team.
     """
 
     device: DeviceId
@@ -54,6 +55,7 @@ class PeerCandidate:
     confirms: bool = False
     slow: bool = False
     beyond: bool = False
+    colleague: bool = False
 
 
 class State(Enum):

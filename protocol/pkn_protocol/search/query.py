@@ -207,7 +207,7 @@ def parse_query(
         terms = _terms(list(dict.fromkeys(telling)), known, beginning_with)[:MOST_TERMS]
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
-    return Query(text, terms, tuple(phrases), without, tuple(excluded_phrases))
+    return Query(text, terms, tuple(dict.fromkeys(phrases)), without, tuple(dict.fromkeys(excluded_phrases)))
 
 
 def _with_meant_names(words: list[AskedWord], text: str) -> list[AskedWord]:
@@ -269,19 +269,36 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
     quoted = {word for phrase in query.phrases for word in phrase}
     chosen = sorted(known, key=lambda at: (query.terms[at].word not in quoted, -weights[at]))[: max(room, 1)]
     terms = {at: known[at] for at in sorted(chosen)}
-    words = {term.word for term in terms.values()}
+    words = dict.fromkeys(term.word for term in terms.values())
+    unsent = {term.word for term in known.values()} - words.keys()
     found = Query(
-        query.text
-        if len(query.text) <= MOST_SENT_CHARS
-        else " ".join(dict.fromkeys(words))[:MOST_SENT_CHARS],
+        query.text if len(query.text) <= MOST_SENT_CHARS else " ".join(words)[:MOST_SENT_CHARS],
         tuple(terms.values()),
-        # A phrase with unsent words would match nothing.
-        tuple(phrase for phrase in phrases if phrase and words.issuperset(phrase)),
+        # A phrase with unsent terms would match nothing. Its stop words need not be terms.
+        tuple(
+            phrase for phrase in phrases if 0 < len(phrase) <= MOST_SENT_TERMS and unsent.isdisjoint(phrase)
+        )[:MOST_SENT_TERMS],
         excluded,
         tuple(kept_out),
     )
     frequencies = tuple(statistics.frequencies[at] for at in terms)
     return (found, replace(statistics, frequencies=frequencies)) if terms else None
+
+
+def received_text(query: Query) -> str:
+    """Return a peer's query as typed. One that was too long has its phrases and exclusions beside `text`."""
+    text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MOST_SENT_CHARS]
+    if any(quoted or out for _, quoted, out in _parts(text)):
+        return text
+    rules = [
+        *(("", phrase) for phrase in query.phrases),
+        *(("-", (term.word,)) for term in query.excluded),
+        *(("-", phrase) for phrase in query.excluded_phrases),
+    ]
+    for sign, words in dict.fromkeys(rules):
+        if len(text) + len(part := " ".join(words).replace('"', " ")) < 2 * MOST_SENT_CHARS:
+            text += f' {sign}"{part}"'
+    return text
 
 
 def _sent(term: Term) -> Term | None:

@@ -1,16 +1,19 @@
-"""BM25 with the asker's statistics, so that scores of all peers can be compared (SPEC, Search)."""
+"""BM25, and the relevance by which the scores of different computers are compared (SPEC, Search)."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
-from math import log1p
+from math import ceil, log1p
 
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 from pkn_protocol.values import dataclass
 
 K1 = 1.2
 B = 0.75
+_RELEVANCE_UNIT = 1_000_000
+_FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
+"""The maximum is less than any author reaches by signing a note whose title is the query."""
 _KEPT_BITS = 4
 _USUAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
 """The stems of a page, and the number of documents whose own mean counts."""
@@ -37,6 +40,20 @@ class Statistics:
         return Statistics(
             rounded(self.documents), float(round(self.mean_length)), tuple(map(rounded, self.frequencies))
         )
+
+
+def relevance_of(score: float, statistics: Statistics) -> int:
+    """Free a text score from the rarity of its words on this computer. The least score stays positive."""
+    return ceil(_RELEVANCE_UNIT * score / sum(statistics.weights()))
+
+
+def claimed_score(relevance: int, weight: float) -> float:
+    """Turn a peer's relevance into a text score, given the sum of the term weights here."""
+    claim = relevance / _RELEVANCE_UNIT
+    if claim > _FULL_RELEVANCE:
+        # A plain cap would lose the order of the best hits.
+        claim = _MAX_RELEVANCE - (_MAX_RELEVANCE - _FULL_RELEVANCE) * _FULL_RELEVANCE / claim
+    return claim * weight
 
 
 def believed_mean(documents: int, mean_length: float) -> float:

@@ -1,4 +1,4 @@
-"""Matching of arriving items against saved queries (SPEC, Search, Standing queries)."""
+"""Matching of arriving items against saved queries by stems alone. Only released programs use it."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 from hypothesis import given
@@ -341,3 +341,22 @@ def test_whatever_peers_do_a_query_ends_within_its_bounds(
 def test_a_query_that_comes_round_again_is_known() -> None:
     seen = SeenQueries(most=2)
     assert [seen.is_new(query) for query in (b"a", b"b", b"a", b"c", b"a")] == [True, True, False, True, True]
+
+
+@pytest.mark.parametrize("size", [1, 5, 200])
+def test_a_team_has_its_own_nodes_and_takes_none_from_friends(size):
+    def budgets(peers):
+        return {
+            ask.device: ask.budget for ask in FanOut(10, {}).start(peers, 0.0) if isinstance(ask, AskPeer)
+        }
+
+    friends = [peer(number, unknown=True, beyond=number % 2 == 0) for number in range(12)]
+    team = [
+        replace(peer(100 + number, promise=number, unknown=True, beyond=True), colleague=True)
+        for number in range(size)
+    ]
+    closed = replace(peer(99, promise=999), colleague=True)
+    alone, both = budgets(friends), budgets([*friends, *team, closed])
+    assert alone.items() <= both.items()
+    assert both.keys() - alone.keys() == {colleague.device for colleague in team[-16:]}
+    assert sum(1 + both[asked].nodes for asked in both.keys() - alone.keys()) <= 16

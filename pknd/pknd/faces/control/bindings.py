@@ -326,6 +326,7 @@ def _people(router: Router, to: Services) -> None:
     bind(circles.ACCEPT_IN_CIRCLE, to.social.circles.accept)
     bind(circles.DELETE_CIRCLE, to.social.circles.delete)
     bind(circles.LEAVE_CIRCLE, to.social.circles.leave)
+    bind(circles.SET_SEARCHES, to.social.circles.set_searches)
     bind(circles.JOIN_CIRCLE, to.social.circles.join)
     bind(circles.CONTINUE_CIRCLE, to.social.circles.continue_)
 

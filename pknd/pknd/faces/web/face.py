@@ -16,7 +16,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from multidict import MultiMapping
 
 from pkn_protocol import amounts
-from pkn_protocol.control.circles import Circle, CircleMember
+from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
@@ -242,6 +242,7 @@ class Face:
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
             "admin_could_hide": ADMIN_COULD_HIDE,
+            "colleagues_see": COLLEAGUES_SEE,
             "guest_waits": GUEST_WAITS,
             "guest_is_late": GUEST_IS_LATE,
             "marked": signs.marked,

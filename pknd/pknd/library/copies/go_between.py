@@ -73,9 +73,9 @@ class GoBetween:
             copy = copy_of(db, held.record.item_id)
             if copy and (copy.lapsed or asker not in view.neighbours):
                 blocks = []
-            elif devices and asker in view.near:
+            elif devices and asker in view.neighbours:
                 return [*author_blocks(db, held.record.author, named=True), *blocks]
-        if not blocks and asker in view.near and (hit := self.forwarded.get(cid)):
+        if not blocks and asker in view.neighbours and (hit := self.forwarded.get(cid)):
             about = [one.block for one in hit.author_records] or author_blocks(
                 db, hit.record.author, named=True
             )
@@ -84,7 +84,13 @@ class GoBetween:
 
     async def _answer(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         read, onward = self._env.store.read, replace(through, steps=through.steps - 1)
-        lacks = "stranger" if asker not in self._people.view.near else "" if self._may_ask(asker) else "limit"
+        lacks = (
+            "stranger"
+            if asker not in self._people.view.neighbours
+            else ""
+            if self._may_ask(asker)
+            else "limit"
+        )
         if not lacks and (hit := self.forwarded.get(cid)):
             await self._copies.take(hit)
         if through.content:
@@ -129,7 +135,9 @@ class GoBetween:
 
     def _given(self, db: sqlite3.Connection, asker: AuthorId, item: Cid) -> list[Record]:
         view = self._people.view
-        return item_records(db, item, view) if asker in view.near or not copy_of(db, item) else []
+        if asker in view.neighbours:
+            return item_records(db, item, view.neighbours)
+        return [] if copy_of(db, item) else item_records(db, item, view.near)
 
     def _reply(self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, item: Cid) -> m.Records:
         """Give an item and those that it links, as far as one message holds them."""
@@ -144,7 +152,7 @@ class GoBetween:
         for record in records + sorted(linked, key=lambda one: one.kind != "file"):
             if record.author not in authors:
                 authors.add(record.author)
-                blocks += author_blocks(db, record.author, named=asker in self._people.view.near)
+                blocks += author_blocks(db, record.author, named=asker in self._people.view.neighbours)
             blocks.append(record.block)
         fitting = sum(size <= m.MOST_RECORD_BYTES for size in accumulate(map(len, blocks[:_MOST_BLOCKS])))
         copy = copy_of(db, item)

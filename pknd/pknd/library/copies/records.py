@@ -6,7 +6,7 @@ Only the current version passes. So a long history costs nothing, and erased wor
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
@@ -35,14 +35,14 @@ class Source(NamedTuple):
     device: DeviceId
     confirmed: int
     is_trusted: bool
-    """The peer that sent the records is within the horizon."""
+    """The peer that sent the records is a colleague, or within the horizon."""
 
 
-def item_records(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Record]:
-    """List a public item's current version, trash and retraction, if this machine keeps them current."""
+def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId]) -> list[Record]:
+    """List a public item's current version, trash and retraction, if it is a copy or by one of `authors`."""
     held, copy = current_version(db, item), copy_of(db, item)
     lead = held.record if held and held.head else notice_of(db, item)
-    if lead and (lead.audience or (copy.lapsed if copy else lead.author not in view.near)):
+    if lead and (lead.audience or (copy.lapsed if copy else lead.author not in authors)):
         return []
     rows = db.execute(
         f"{_PUBLIC} item = ? AND +kind IN {_ABOUT_ITEM} ORDER BY time DESC LIMIT ?", (item, _MOST_OF_KIND)
@@ -106,7 +106,7 @@ def store_copies(
     store_strangers(db, [one for one in records if not one.is_item], view, now)
     for record in (one for one in records if one.is_item):
         held, copy = versions(db, record.item_id), copy_of(db, record.item_id)
-        is_vouched = copy is not None and copy.supplier in view.near
+        is_vouched = copy is not None and copy.supplier in view.neighbours
         if others := [one.record for one in held if one.record.author != record.author]:
             is_open = not is_vouched or all(one.kind == "page" for one in others)
             if not (source.is_trusted and is_open):
@@ -115,7 +115,7 @@ def store_copies(
             continue
         store_strangers(db, [record], view, now)
         stored = versions(db, record.item_id)
-        is_synced = not copy and any(one.record.author in view.near or one.scope for one in stored)
+        is_synced = not copy and any(one.record.author in view.neighbours or one.scope for one in stored)
         if is_synced or record.id not in {one.record.id for one in stored}:
             continue
         if copy and len(stored) > len(held):

@@ -50,7 +50,7 @@ _PROBLEMS = {
     "limit": "{} passes on no more contents today",
     "room": "{} has no room to pass it on",
     "slow": "{} is still fetching it",
-    "stranger": "{} fetches contents only for people whom they trust",
+    "stranger": "{} fetches contents only for friends and, from pkn 0.7 on, colleagues",
 }
 
 
@@ -75,7 +75,7 @@ class Copies:
         low = high = b""
         with suppress(DomainError):
             low, high = id_range(split_version(without_address(typed))[0])
-        near = self._people.view.near
+        near = self._people.view.neighbours
         hits = [
             one
             for one in self.results.values()
@@ -118,7 +118,7 @@ class Copies:
         await self._store(
             [*hit.author_records, hit.record],
             hit.record,
-            Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.near),
+            Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours),
         )
 
     async def bring(
@@ -144,7 +144,7 @@ class Copies:
             return None
         if copy is not None and not through.content:
             records = await asyncio.to_thread(valid_records, reply.blocks)
-            is_trusted = connection.peer.author in (view := self._people.view).near
+            is_trusted = connection.peer.author in (view := self._people.view).neighbours
             source = Source(copy.supplier, copy.device, self._env.now() - reply.age_ms, is_trusted)
             await self._store(belonging(records, record, is_trusted=is_trusted), record, source)
             if is_trusted and record.kind == "page" and is_ended(records, copy.item):
@@ -157,7 +157,7 @@ class Copies:
         view, payload = self._people.view, body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
         if (peer := self._next_peer(record, copy, None)) is None:
-            return f"it came through {view.called(copy.supplier)}, who is offline" if copy else ""
+            return f"it came through {view.called(copy.supplier)}, who is not connected" if copy else ""
         if payload is None or record.author in (view.me, peer.peer.author):
             return ""
         name = view.called(peer.peer.author)
@@ -218,7 +218,7 @@ class Copies:
             one
             for device, one in self._network.connections.items()
             if (person := one.peer.author) != asker
-            and (person in order or (person in view.near and author in self._sync.held_by(device)))
+            and (person in order or (person in view.neighbours and author in self._sync.held_by(device)))
         ]
         return min(
             fitting,
@@ -234,7 +234,10 @@ class Copies:
         view, now = self._people.view, self._env.now()
 
         def look(db: sqlite3.Connection) -> tuple[list[Record], bool]:
-            copy, confirms = copy_of(db, asked.item_id), asked.author not in view.near and asked in records
+            copy, confirms = (
+                copy_of(db, asked.item_id),
+                asked.author not in view.neighbours and asked in records,
+            )
             is_noted = copy and copy.device == source.device and copy.confirmed > source.confirmed - _EXACT_MS
             return [one for one in records if travelling(db, one.id) is None], confirms and not is_noted
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import field, replace
-from typing import TypeAlias
+
+from cachetools import FIFOCache
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import RESTORED, TRASHED, WatchMatch
@@ -18,9 +19,8 @@ from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import ITEM_KINDS, Item
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
@@ -33,20 +33,20 @@ from pknd.library.news.addressed import (
     other_wordings,
 )
 from pknd.library.news.events import Event, event_of, late_event
-from pknd.library.news.questions import Question, Questions
+from pknd.library.news.questions import NewItems
 from pknd.library.news.watched_changes import Concern, WatchedChanges
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
-from pknd.library.search.texts import Texts
+from pknd.library.search.matcher import Matchers
+from pknd.library.search.texts import Texts, once_read
 from pknd.social.trust.view import CurrentView, PeopleView
-from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
+from pknd.storage.store.news.awaited_texts import Awaited, note_matches
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
 from pknd.storage.store.records.distinct import distinct_records
-from pknd.storage.store.records.lookup import Filter, Held, get, get_row
+from pknd.storage.store.records.lookup import Held, get, get_row
 from pknd.storage.store.records.relayed import passed_on_by
 from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
@@ -55,6 +55,8 @@ MOST_WATCHING = 64
 """Maximum number of open match streams. Each needs a queue, and a check of every new record."""
 MATCHES_WAITING = 256
 """Size of each stream's queue of unread matches. Further matches are counted but dropped."""
+_MAX_TOLD = 10_000
+"""Matches that a stream remembers, since an item is matched again when its text arrives."""
 _AT_ONCE = 500
 _OTHER_ACTS = "('drop', 'hidden', 'relayed')"
 _IS_SIGNATURE = f"mark IS '{READ}'"
@@ -70,32 +72,41 @@ _LOOKED_AT_KEPT = 1_000
 class Watcher:
     """Client that streams new matches of a search. `missed` counts the matches lost to a full `queue`."""
 
-    question: Question
+    question: SavedWatch
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCHES_WAITING))
     missed: int = 0
+    told: FIFOCache[str, None] = field(default_factory=lambda: FIFOCache(_MAX_TOLD))
 
     def tell(self, match: WatchMatch) -> None:
+        if match.id in self.told:
+            return
+        self.told[match.id] = None
         try:
             self.queue.put_nowait(match)
         except asyncio.QueueFull:
             self.missed += 1
 
 
-_Asked: TypeAlias = dict[int | Watcher, Question]
-"""Active questions, keyed by number for a saved question, or by `Watcher` for an open match stream."""
+@dataclass(slots=True)
+class _Matches:
+    """The numbers of matching saved questions by arrival, the matches for streams, and the awaited texts."""
+
+    saved: dict[int, list[int]] = field(default_factory=dict)
+    told: list[tuple[Watcher, WatchMatch]] = field(default_factory=list)
+    awaited: list[tuple[int, Awaited, bool]] = field(default_factory=list)
 
 
 @value_class
 class _Looked:
     """Result of checking a batch of new records for news.
 
-    `upto` is the last record's number in arrival order. `told` has the search matches to stream to clients.
+    `upto` is the last record's number in arrival order.
     """
 
     upto: int
     count: int
     news: tuple[FoundNews, ...]
-    told: tuple[tuple[Watcher, WatchMatch], ...]
+    matches: _Matches
     watched: WatchedChanges
 
 
@@ -108,15 +119,15 @@ class Gatherer:
     def __init__(
         self,
         env: Environment,
-        config: ConfigFile,
         people: CurrentView,
         holders: Callable[[], Holders],
         may_know: Callable[[sqlite3.Connection, Held], bool],
+        matchers: Matchers,
     ) -> None:
         self._env = env
         self._people = people
         self._holders = holders
-        self._config = config
+        self._matchers = matchers
         self._may_know = may_know
         self._texts = Texts(env.store.files)
         self._upto = 0
@@ -124,7 +135,6 @@ class Gatherer:
         self._came = env.store.changes.wakeup(Topic.ARRIVALS)
         self._done = asyncio.Event()
         self._looking = asyncio.Lock()
-        self._asked: tuple[_Asked, frozenset[str], Questions[int | Watcher]] | None = None
         self._watchers: set[Watcher] = set()
 
     async def run(self) -> None:
@@ -180,28 +190,33 @@ class Gatherer:
 
         def keep(db: sqlite3.Connection) -> None:
             looked.watched.save(db)
+            for arrival, state, is_final in looked.matches.awaited:
+                note_matches(db, arrival, state, is_final=is_final)
             put_news(db, looked.news, upto=looked.upto)
 
-        if looked.news or looked.watched.has_followed:
+        if looked.news or looked.matches.awaited or looked.watched.has_followed:
             await self._env.store.write(keep)
             self._forgotten = looked.upto
         elif looked.upto - self._forgotten >= _LOOKED_AT_KEPT:
             await self._env.store.write(lambda db: forget_arrivals(db, looked.upto))
             self._forgotten = looked.upto
         self._upto = looked.upto
-        for watcher, match in looked.told:
+        for watcher, match in looked.matches.told:
             watcher.tell(match)
         return looked.count == _AT_ONCE
 
     def _looked(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> _Looked:
         arrivals = arrivals_after(db, self._upto, limit=_AT_ONCE)
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
         trusted, blocked = view.trusted, view.blocked
-        questions = self._questions(db, watchers)
+        matches = self._matches(db, arrivals, watchers)
         watched = WatchedChanges(db, view.me)
         news: list[FoundNews] = []
-        told: list[tuple[Watcher, WatchMatch]] = []
         for came in arrivals:
+            saved = tuple(matches.saved.get(came.seq, ()))
+            if came.is_text:
+                news += [FoundNews(came.seq, came.rowid, None, saved)] if saved else []
+                continue
             is_act = came.kind in (DROP, PLACE)
             if not came.shown and (late := late_event(db, came, view.me)) is not None:
                 news.append(
@@ -221,52 +236,45 @@ class Gatherer:
                 reason = self._reason(db, came, view, trusted, is_watched=concern.is_watched)
                 answer = get_row(db, came.rowid) if reason is Reason.ANSWER else None
                 covered = () if answer is None else tuple(accepted_versions(db, answer, view.me))
-                matching = self._matching(db, came, view, questions) if questions and came.head else {}
             except (sqlite3.Error, OSError):
                 raise
             except Exception as error:
                 # Whatever is the matter with one, those behind it are looked at.
                 log.failure("news.not_looked_at", error, arrival=came.seq)
                 continue
-            saved = tuple(key for key in matching if isinstance(key, int))
             if event is None and (reason is not None or saved):
                 found = FoundNews(came.seq, came.rowid, reason, saved, covered)
                 if concern.is_watched and reason in (Reason.VERSION, Reason.COMMENT):
                     found = replace(found, is_watched=True, since=concern.since)
                 news.append(found)
-            for key, confirmed in matching.items():
-                if isinstance(key, Watcher) and (held := get_row(db, came.rowid)) is not None:
-                    told.append((key, _match(db, held, view, holders, confirmed=confirmed)))
         upto = arrivals[-1].seq if arrivals else self._upto
-        return _Looked(upto, len(arrivals), tuple(news), tuple(told), watched)
+        return _Looked(upto, len(arrivals), tuple(news), matches, watched)
 
-    def _questions(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> Questions[int | Watcher]:
-        """Return the searches to match new items against: the saved ones, and those that `watchers` stream.
-
-        They are parsed again only if they, or the languages of the stored items, have changed.
-        """
-        asked: _Asked = {w.number: _question(w) for w in saved_watches(db)}
-        asked.update({watcher: watcher.question for watcher in watchers})
-        langs = frozenset(query_languages(db, self._config.config.lang) if asked else ())
-        if self._asked is None or self._asked[:2] != (asked, langs):
-            self._asked = asked, langs, Questions(asked, langs)
-        return self._asked[2]
-
-    def _matching(
-        self, db: sqlite3.Connection, came: Came, view: PeopleView, questions: Questions[int | Watcher]
-    ) -> dict[int | Watcher, bool]:
-        held, now = get_row(db, came.rowid), self._env.now()
-        if held is None:
-            return {}
-        return questions.matching(
-            db,
-            came.seq,
-            held,
-            # What is kept is shown when its time has come.
-            now=lambda key: max(now, came.time) if isinstance(key, int) else now,
-            doubted=came.author in view.doubted,
-            text_of=self._text_of,
-        )
+    def _matches(
+        self, db: sqlite3.Connection, arrivals: Sequence[Came], watchers: Sequence[Watcher]
+    ) -> _Matches:
+        found, view, now, holders = _Matches(), self._people.view, self._env.now(), self._holders()
+        questions = [
+            *((watch, None) for watch in saved_watches(db)),
+            *((watcher.question, watcher) for watcher in watchers),
+        ]
+        if not (questions and any(came.kind in ITEM_KINDS for came in arrivals)):
+            return found
+        items = NewItems(db, arrivals, view, self._matchers, once_read(self._text_of))
+        for watch, watcher in questions:
+            try:
+                for came, confirmed in items.matches(watch, now):
+                    if watcher is None:
+                        found.saved.setdefault(came.seq, []).append(watch.number)
+                    elif held := get_row(db, came.rowid):
+                        found.told.append((watcher, _match(db, held, view, holders, confirmed=confirmed)))
+            except (sqlite3.Error, OSError):
+                raise
+            except Exception as error:
+                # A later release may have saved it. It must not hold up the other news.
+                log.failure("news.not_matched", error, watch=watch.number)
+        found.awaited += items.awaited()
+        return found
 
     def _text_of(self, db: sqlite3.Connection, held: Held) -> str | None:
         try:
@@ -330,11 +338,6 @@ def _event_news(
     is_personal = is_watched or event.name not in (TRASHED, RESTORED) or _took_part(db, came.item, me)
     why = Reason.VERSION if is_personal else Reason.PUBLISHED
     return FoundNews(came.seq, came.rowid, why, event=event.name, actor=event.actor, is_watched=is_watched)
-
-
-def _question(saved: SavedWatch) -> Question:
-    words, _ = split_filters(saved.query)
-    return Question(words, Filter(saved.tags, saved.author, saved.kind, saved.since), saved.after)
 
 
 def _is_in_circle(db: sqlite3.Connection, came: Came, view: PeopleView) -> bool:

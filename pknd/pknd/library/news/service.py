@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
@@ -28,7 +28,7 @@ from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import BadId, did_key, parse_cid
+from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
@@ -41,22 +41,19 @@ from pknd.library.news.events import as_it_is_now
 from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.mention_lines import line_in, line_in_page
 from pknd.library.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
-from pknd.library.news.questions import Question, read_question
+from pknd.library.news.questions import read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.news.unread_list import UnreadList
 from pknd.library.news.watching import list_watched
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.item_text import read_wording
-from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
-from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.index.index import query_languages
-from pknd.storage.store.news.arrivals import last_arrival
 from pknd.storage.store.news.unread import (
     Unseen,
     count_unseen,
@@ -88,12 +85,12 @@ class NewsFeed:
     def __init__(
         self,
         env: Environment,
-        config: ConfigFile,
         people: CurrentView,
         gatherer: Gatherer,
         holders: Callable[[], Holders],
         to_read: Callable[[], Awaitable[ToRead]] | None = None,
         passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
+        result_names: Callable[[], Mapping[AuthorId, str]] = dict,
     ) -> None:
         self._passing = passing
         self._to_read = to_read
@@ -101,7 +98,7 @@ class NewsFeed:
         self._gatherer = gatherer
         self._people = people
         self._holders = holders
-        self._config = config
+        self._names = result_names
         self._unread = UnreadList()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
@@ -232,7 +229,7 @@ class NewsFeed:
         view, now, clean = self._people.view, self._env.now(), _checked_name(name)
 
         def work(db: sqlite3.Connection) -> Watch:
-            _, wanted = read_question(db, view, request, langs=self._langs(db), now=now)
+            question = read_question(db, view, request, self._names(), now)
             if find_watch(db, clean) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
@@ -245,12 +242,7 @@ class NewsFeed:
                     f"you already have {MOST_WATCHES} saved questions, the maximum",
                     Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
                 )
-            save_watch(
-                db,
-                SavedWatch(
-                    clean, request.query, wanted.tags, wanted.author, wanted.kind, wanted.since, made=now
-                ),
-            )
+            save_watch(db, replace(question, name=clean))
             saved = find_watch(db, clean)
             if saved is None:
                 raise RuntimeError("a question was saved and is not there")
@@ -289,12 +281,9 @@ class NewsFeed:
             DomainError: the query is invalid, or too many streams are open.
         """
         view, now = self._people.view, self._env.now()
-
-        def read(db: sqlite3.Connection) -> Question:
-            words, wanted = read_question(db, view, request, langs=self._langs(db), now=now)
-            return Question(words, wanted, last_arrival(db))
-
-        watcher = Watcher(await self._env.store.read(read))
+        watcher = Watcher(
+            await self._env.store.read(lambda db: read_question(db, view, request, self._names(), now))
+        )
         await self._gatherer.add_watcher(watcher)
         try:
             yield None
@@ -313,9 +302,6 @@ class NewsFeed:
         line = _line(db, self._env.store.files, entry, count, view, holders)
         held = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
         return line if held is None else replace(line, passing=self._passing(db, held))
-
-    def _langs(self, db: sqlite3.Connection) -> set[str]:
-        return query_languages(db, self._config.config.lang)
 
     def _audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
@@ -484,6 +470,11 @@ def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
         since=saved.since,
         made=saved.made,
         new=new,
+        circle=saved.audience and audience_label(view, saved.audience),
+        folder=saved.folder,
+        dated_from=saved.dated_from,
+        dated_until=saved.dated_until,
+        only_texts=saved.only_texts,
     )
 
 

@@ -76,6 +76,7 @@ def detail_of(
         author_claimed=summary.author_claimed,
         author_left=summary.author_left,
         begun_by=summary.begun_by,
+        colleague=summary.colleague,
         through=summary.through,
         unconfirmed_since=summary.unconfirmed_since,
         by=record.by.hex(),

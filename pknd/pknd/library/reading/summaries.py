@@ -55,7 +55,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
     have = item.payload is None or is_complete(db, held.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
     wording = state.wording if state.is_current(record.id) else wording_of(record)
-    copy = None if record.audience or record.author in view.near else copy_of(db, record.item_id)
+    copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
@@ -83,6 +83,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         verdicts=verdicts_on(db, held, view),
         begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
+        colleague=view.steps.get(record.author) == 1 and record.author not in view.trusted,
         through=supplier_name(view, copy.supplier) if copy else None,
         unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
@@ -90,7 +91,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
 
 def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
     """Name the go-between of an item. A stranger is none: his name would lend the item weight."""
-    return view.called(supplier) if supplier in view.near else None
+    return view.called(supplier) if supplier in view.neighbours else None
 
 
 def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> Contributor | None:

@@ -112,12 +112,12 @@ def with_commented(
             if known.rank.text < best.score:
                 by_id[held.record.id] = replace(known, rank=known.rank.with_text(best.score))
         elif not _is_excluded(db, index, held, query, text_of):
-            hit = LocalHit(held, best.score, None, True, Rank(best.score, 1.0, 1.0, 1.0))
+            hit = LocalHit(held, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
             rank = rank_of(
                 db,
                 hit,
                 wanted.now,
-                view.distances,
+                view.steps,
                 view.weights,
                 colleagues,
                 ratings,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Callable, Collection, Iterator, Sequence
+from itertools import islice
 
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.query import Query, stop_languages
@@ -17,7 +18,7 @@ from pknd.library.search.reasons import Reasons
 from pknd.library.search.texts import TextOf
 from pknd.library.search.unread_documents import has_unread
 from pknd.storage.store.index.changes import changes
-from pknd.storage.store.index.index import IndexReader, collection, in_other_languages
+from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
@@ -28,7 +29,7 @@ _ENDING = re.compile("[aeo]?[nrst]?")
 _MOST_COMPOUNDS = 40
 """Of one word, the shortest first."""
 _STALE_CHANGES = 32
-_MOST_PLACES = 2000
+_MAX_EXAMINED = 2000
 _SHARE = 0.5
 """Of the score that a text would have with the whole word."""
 
@@ -48,43 +49,45 @@ class CompoundParts:
             return None
         free = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
         # A word of many texts weighs too little, and a long question has other words.
-        common = (
-            max(limit, collection(db, public_only=False).documents // 4) if len(free) <= MOST_WORDS else 1
-        )
+        common = max(limit, index.totals().documents // 4) if len(free) <= MOST_WORDS else 1
         free = [term for term in free if max(map(len, map(index.list_of, term.stems))) < common][:MOST_WORDS]
         if not free or len(index.with_all(term.stems for term in query.telling)) >= limit:
             return None
-        # A backlog of texts changes the index all the time.
-        slot: Slot[str] = self._words.slot(
-            None, stamp=-(changes(db) // _STALE_CHANGES) if has_unread(db) else changes(db)
-        )
-        listed, wider = slot.value or slot.keep(long_words(db, 2 * _LEAST_PART)), query
+        listed, wider = index.own_words() or self._long_words(db), query
         for term in free:
-            found = set(_compounds(listed, term.word, spoken, index))
-            words = sorted(sorted(found), key=len)[:_MOST_COMPOUNDS]
+            words = [*islice(_compounds(listed, term.word, spoken, index), _MOST_COMPOUNDS)]
             if stems := index.held(stems_of_words(words, spoken) - term.stems):
                 docs = index.documents(stems).tolist()
                 if len(in_other_languages(db, docs, spoken)) < len(docs):
                     wider = wider.also_matching({term.word: stems}, words)
         return None if wider is query else wider
 
+    def _long_words(self, db: sqlite3.Connection) -> str:
+        # A backlog of texts changes the index all the time.
+        slot: Slot[str] = self._words.slot(
+            None, stamp=-(changes(db) // _STALE_CHANGES) if has_unread(db) else changes(db)
+        )
+        return slot.value or slot.keep(long_words(db, 2 * _LEAST_PART))
+
 
 def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
     stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _LEAST_STEM}
     parts = {*stems, listed_form(word)} if len(word) >= _LEAST_PART else set()
+    rests: dict[str, str] = {}
     for part in parts:
         end = 0
-        for _ in range(_MOST_PLACES):
-            if (at := listed.find(part, end)) < 0:
-                break
+        while (at := listed.find(part, end)) >= 0:
             end = listed.index("\n", at)
             before, after = listed[listed.rindex("\n", 0, at) + 1 : at], listed[at + len(part) : end]
             others = [one for one in (before, "" if _ENDING.fullmatch(after) else after) if one]
             if min(map(len, others), default=0) < _LEAST_PART:
                 continue
             # Three letters occur by chance, so the rest must be a word.
-            if len(part) > _LEAST_PART or (len(others) == 1 and index.held(word_stems(others[0], langs))):
-                yield before + part + after
+            if len(part) > _LEAST_PART or len(others) == 1:
+                rests[before + part + after] = "" if len(part) > _LEAST_PART else others[0]
+    for compound in islice(index.present(sorted(sorted(rests), key=len)), _MAX_EXAMINED):
+        if not rests[compound] or index.held(word_stems(rests[compound], langs)):
+            yield compound
 
 
 def by_parts(

@@ -25,7 +25,7 @@ from pknd.library.search.local import LocalHit
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of, with_stems_in_a_row
-from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.index.vocabulary import stems_of_words
 from pknd.storage.store.records.lookup import get_row
 
 _MOST_PAIRS = 32
@@ -39,7 +39,7 @@ _MOST_READ, _MOST_READ_CHARS = 60, 300_000
 """Limits on the newest texts read to find a verb's particle ("log in"). The index omits it as a stop word."""
 
 
-def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]) -> Query:
+def joined(index: IndexReader, query: Query, langs: Collection[str]) -> Query:
     """Extend a query so that two adjacent words also match their one-word spelling, if the index has it."""
     free = {term.word for term in query.unquoted}
     pairs = {
@@ -53,7 +53,7 @@ def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Coll
     held = index.held(stem for stems in pairs.values() for stem in stems)
     for (one, other), stems in pairs.items():
         # A hash may be another word's too.
-        if stems & held and (written := stems & stems_beginning_with(db, one + other[:2], langs)):
+        if stems & held and (written := stems & stems_of_words(index.completions(one + other[:2]), langs)):
             query = query.also_matching({one: written, other: written}, [one + other])
     return query
 

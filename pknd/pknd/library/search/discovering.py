@@ -3,37 +3,33 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
-from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
-from pkn_protocol.search.query import BadQuery
-from pkn_protocol.search.rank import DAY_MS, Weights
+from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
-from pknd.base.errors import DomainError
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.references import find_item
-from pknd.library.search.compounds import with_parted
-from pknd.library.search.local import LocalHit, local_query, statistics_of
+from pknd.library.search.local import LocalHit
+from pknd.library.search.matcher import Matcher, Matchers
 from pknd.library.search.meaning.service import Meaning
-from pknd.library.search.outsiders import Outsiders
-from pknd.library.search.strangers import Strangers
-from pknd.library.search.texts import Texts
-from pknd.library.search.understanding import Understood, understand
+from pknd.library.search.query_filters import interpret_request
+from pknd.library.search.recent_hits import RecentHits
+from pknd.library.search.texts import Texts, once_read
+from pknd.library.search.understanding import Understood
 from pknd.social.trust.audiences import find_audience
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.index.index import IndexReader, collection, query_languages
 from pknd.storage.store.records.lookup import Filter, Held
 from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
@@ -57,13 +53,15 @@ class Discovering:
         people: CurrentView,
         holders: Callable[[], Holders],
         meaning: Meaning,
+        recent: RecentHits,
+        matchers: Matchers,
     ) -> None:
         self._meaning = meaning
         self._env = env
         self._people = people
         self._holders = holders
         self._config = config
-        self._strangers = Strangers()
+        self._recent, self._matchers, self._texts = recent, matchers, Texts(env.store.files)
 
     async def who(self, request: WhoRequest) -> Experts:
         """Find the people who published on the subject of a query.
@@ -75,8 +73,14 @@ class Discovering:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Experts:
-            understood = self._understood(db, request)
-            ranked, held = self._experts(db, understood, view, question, private=request.private)
+            # A correction may be a word of a private note.
+            asked = QueryRequest(request.query, limit=MATCHES, as_typed=not request.private)
+            matcher = self._matcher(db, view)
+            understood, wanted = interpret_request(matcher, view, asked, self._env.now(), self._recent.names)
+            hits = matcher.match(
+                understood, replace(wanted, private=request.private), MATCHES, question=question
+            ).hits
+            ranked, held = _rank_people(db, hits, view), {hit.held.record.id: hit.held for hit in hits}
             if (audience := find_audience(view, request.audience or PUBLIC)) != PUBLIC:
                 readers = view.readers(audience)
                 ranked = [one for one in ranked if one.author in readers]
@@ -111,8 +115,8 @@ class Discovering:
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
-        query, question = _query_like(db, held), self._meaning.like(db, held.rowid)
-        hits = self._matches(db, query, question, self._people.view, limit + _OWN_VERSIONS, weights)
+        matcher = replace(self._matcher(db, self._people.view), weights=weights)
+        hits = self._like(matcher, held, limit + _OWN_VERSIONS, self._meaning.like(db, held.rowid))
         others: dict[Cid, Held] = {}
         for hit in hits:
             others.setdefault(hit.held.record.item_id, hit.held)
@@ -135,7 +139,7 @@ class Discovering:
     def knowing(self, db: sqlite3.Connection, question: Held) -> list[AuthorId]:
         """List the top experts for a question among the user and their friends outside its team."""
         view, record = self._people.view, question.record
-        ranked, _ = self._experts(db, _query_like(db, question), view)
+        ranked = _rank_people(db, self._like(self._matcher(db, view), question, MATCHES), view)
         people = view.trusted - view.members(record.audience or "") | {view.me}
         return [
             one.author
@@ -143,93 +147,30 @@ class Discovering:
             if one.author in people and may_know(ranked, one.author, record.author)
         ]
 
-    def _experts(
-        self,
-        db: sqlite3.Connection,
-        understood: Understood,
-        view: PeopleView,
-        question: Question | None = None,
-        *,
-        private: bool = True,
-    ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
-        """Rank people by the matching items that they wrote, not counting questions that they asked.
+    def _matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
+        return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))
 
-        Return the ranking and those items by id. `question` is the query's embedding, for search by meaning.
-        """
-        hits = self._matches(db, understood, question, view, MATCHES)
-        known = [
-            hit
-            for hit in hits
-            if hit.held.record.kind != "question" and (private or hit.held.record.audience != PRIVATE)
-        ]
-        # A page with several current versions counts once for each writer, by its best one.
-        best: dict[tuple[AuthorId, Cid], LocalHit] = {}
-        for hit in known:
-            for writer in _writers(db, hit.held, view):
-                best.setdefault((writer, hit.held.record.item_id), hit)
-        ranked = experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
-        return ranked, {hit.held.record.id: hit.held for hit in known}
-
-    def _understood(self, db: sqlite3.Connection, request: WhoRequest) -> Understood:
-        try:
-            langs = query_languages(db, self._config.config.lang)
-            return understand(
-                db,
-                IndexReader(db),
-                request.query,
-                langs,
-                Filter(now=self._env.now()),
-                text_of=Texts(self._env.store.files).of,
-                # A correction may be a word of a private note.
-                as_typed=not request.private,
-            )
-        except BadQuery as error:
-            raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
-
-    def _matches(
-        self,
-        db: sqlite3.Connection,
-        understood: Understood,
-        question: Question | None,
-        view: PeopleView,
-        limit: int,
-        rank_weights: Weights | None = None,
-    ) -> list[LocalHit]:
-        query = understood.query
+    def _like(
+        self, matcher: Matcher, held: Held, limit: int, question: Question | None = None
+    ) -> Sequence[LocalHit]:
+        """Search by the most distinctive stems of an item."""
+        index, classes = matcher.index, terms_of(held.record).classes
+        frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
+        query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
         if not query.terms and question is None:
             return []
-        index = IndexReader(db)
-        statistics = statistics_of(db, query, index, self._strangers.left_out(db, view.distances))
         wanted = Filter(now=self._env.now())
-        ranked = partial(
-            local_query,
-            db,
-            query,
-            statistics,
-            wanted,
-            limit=limit,
-            text_of=Texts(self._env.store.files).of,
-            distances=view.distances,
-            weights=view.weights,
-            colleagues=view.colleagues,
-            index=index,
-            outsiders=Outsiders(db, view, self._config.config.rank_weights),
-            rank_weights=rank_weights or self._config.config.rank_weights,
-        )
-        hits = with_parted(db, ranked(), understood.parted, query, statistics, ranked)
-        if question is None:
-            return hits
-        return question.blended(
-            db,
-            hits,
-            query,
-            statistics,
-            wanted,
-            index=index,
-            ranker=lambda scored: ranked(scored=scored),
-            doubted=view.doubted,
-            limit=limit,
-        )
+        return matcher.match(Understood(query), wanted, limit, rescore=False, question=question).hits
+
+
+def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleView) -> list[RankedExpert]:
+    """Rank people by the matching items that they wrote, not counting questions that they asked."""
+    # A page with several current versions counts once for each writer, by its best one.
+    best: dict[tuple[AuthorId, Cid], LocalHit] = {}
+    for hit in hits:
+        for writer in () if hit.held.record.kind == "question" else _writers(db, hit.held, view):
+            best.setdefault((writer, hit.held.record.item_id), hit)
+    return experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
 
 
 def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> int:
@@ -249,14 +190,6 @@ def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[Author
     # The rank is that of the version's author, and must not lift a stranger.
     near = {one for one in people if one is not None and (one == record.author or one in view.neighbours)}
     return near or {record.author}
-
-
-def _query_like(db: sqlite3.Connection, held: Held) -> Understood:
-    classes = terms_of(held.record).classes
-    index = IndexReader(db)
-    frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
-    documents = collection(db, public_only=False).documents
-    return Understood(query_of_stems(telling_stems(classes, frequencies, documents)))
 
 
 def _expert(

@@ -121,19 +121,11 @@ def occurs(db: sqlite3.Connection, held: Held, sought: Sought, text_of: TextOf) 
 
 
 def stored_verdict(db: sqlite3.Connection, held: Held, query: Query, text_of: TextOf) -> bool | None:
-    """Give the `phrase_verdict` on a stored item, reading as little of its text as possible."""
-    return _verdict(query, lambda sought: occurs(db, held, sought, text_of))
-
-
-def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
     """Tell whether an item has all of a query's quoted phrases, and none of its excluded phrases.
 
-    Return None if that cannot be decided, because `text` is missing or incomplete.
+    Return None if that cannot be decided, because the text is missing or incomplete.
     """
-    return _verdict(query, partial(_occurs_in, item, text))
-
-
-def _verdict(query: Query, has: Callable[[Sought], bool | None]) -> bool | None:
+    has = partial(occurs, db, held, text_of=text_of)
     if any(has(sought_phrase(phrase)) for phrase in query.excluded_phrases):
         return False
     verdicts = (has(sought_phrase(phrase)) for phrase in query.phrases)

@@ -11,7 +11,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pkn_protocol.search.documents import text_score
-from pknd.library.search.peer_query import PeerHit, query_of, seen_hash
+from pkn_protocol.search.scoring import claimed_score
+from pknd.library.search.peer_query import PeerHit, answer_hit, query_of, seen_hash
 from pknd.library.search.query_filters import taken_back
 from pknd.library.search.recent_hits import RecentHits, Supply, add_supplies
 from pknd.library.search.waiting import Round, Silences
@@ -59,67 +60,68 @@ class Forwarder:
             nodes=budget.nodes,
             most_bytes=budget.bytes,
             hops=budget.hops,
+            # Otherwise the answer would depend on what the user may read, and the asker may not.
+            public=True,
             seen=tuple(seen[: m.MOST_SEEN]),
             timeout_ms=max(1, int(ask.timeout_ms * _TIME_SHARE)),
         )
         with closing(Round(self._env, self._silences, message.timeout_ms)) as round_:
             for other in others:
                 round_.ask(other, message)
-            heard, supplies = await self._collect(round_, message.timeout_ms / 1000)
+            await self._wait(round_, message.timeout_ms / 1000)
+        heard, supplies = [hit for _, part in round_.parts for hit in part.hits], dict[Cid, Supply]()
+        for connection, part in round_.parts:
+            add_supplies(supplies, part, connection, self._people.view)
         hits: dict[Cid, m.AnswerHit] = {}
         # In a thread: there may be hundreds of sketches to decode.
         for found, score in await self._env.store.read(lambda db: _scored(db, heard, ask)):
-            if found.record.id not in supplies:
-                continue
-            passage = found.passage
-            hits[found.record.id] = m.AnswerHit(
-                found.record.id,
-                int(score * 1000),
-                passage.text if passage is not None else "",
-                tuple(place for mark in passage.marks for place in mark) if passage is not None else (),
-                confirmed=found.confirmed,
-            )
+            if (cid := found.record.id) in supplies:
+                hits[cid] = answer_hit(cid, score, found.passage, found.detail, confirmed=found.confirmed)
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
         self._recent.update({hit.id: supplies[hit.id] for hit in ordered[: ask.limit]})
         return m.Answers(tuple(ordered[: ask.limit]), len(others), partial=not round_.is_complete, cut=is_cut)
 
-    async def _collect(self, round_: Round, seconds: float) -> tuple[list[PeerHit], dict[Cid, Supply]]:
-        deadline, heard, supplies = self._env.monotonic() + seconds, list[PeerHit](), dict[Cid, Supply]()
+    async def _wait(self, round_: Round, seconds: float) -> None:
+        deadline = self._env.monotonic() + seconds
         try:
             while round_.awaited:
-                connection, part = await round_.next_part(deadline - self._env.monotonic())
-                if part is not None:
-                    heard += part.hits
-                    add_supplies(supplies, part, connection, self._people.view)
+                await round_.next_part(deadline - self._env.monotonic())
         except TimeoutError:
             round_.give_up()
-        return heard, supplies
 
     def choose_peers(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
         """List the peers that a query has not reached, first those who know other authors.
 
         A stranger's query goes to none. Otherwise any stranger could send queries to all of the user's peers.
+        No query goes on to colleagues: their public items are here, and the asker has not chosen them.
         """
-        near, asked = self._people.view.near, set(ask.seen)
-        if ask.hops <= 0 or connection.peer.author not in near or not self._seen.is_new(ask.query_id):
+        view, asked = self._people.view, set(ask.seen)
+        if (
+            ask.hops <= 0
+            or connection.peer.author not in view.neighbours
+            or not self._seen.is_new(ask.query_id)
+        ):
             return ()
         others = [
             other
             for device, other in self._network.connections.items()
             if device != connection.peer.device
-            and other.peer.author in near
+            and other.peer.author in view.near
             and seen_hash(device, ask.query_id) not in asked
         ]
         return sorted(others, key=lambda one: (not self._sync.knows_others(one), one.rtt_ms or 0.0))
 
 
 def _scored(db: sqlite3.Connection, heard: Sequence[PeerHit], ask: m.Ask) -> list[tuple[PeerHit, float]]:
-    """Return the hits that match and may be passed on, with their text scores."""
+    """Return the hits that match and may be passed on, with their text scores. An item's best comes last."""
     query, statistics = query_of(ask)
-    gone = taken_back(db, (one.record for one in heard))
-    scores: dict[Cid, float | None] = {}
-    for one in heard:
-        record = one.record
-        if record.audience is None and record.id not in gone and record.id not in scores:
-            scores[record.id] = text_score(record, query, statistics)
-    return [(one, score) for one in heard if (score := scores.get(one.record.id)) is not None]
+    gone, weight = taken_back(db, (hit.record for hit in heard)), sum(statistics.weights())
+    found = []
+    for hit in heard:
+        if hit.record.audience is None and hit.record.id not in gone:
+            claim = hit.detail
+            score = (
+                claimed_score(claim.relevance, weight) if claim else text_score(hit.record, query, statistics)
+            )
+            found += [] if score is None else [(hit, score)]
+    return sorted(found, key=lambda pair: (pair[0].confirmed, pair[1]))

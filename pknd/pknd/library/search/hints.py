@@ -7,10 +7,12 @@ from collections.abc import Sequence
 
 from pkn_protocol.control.query import Hit, QueryRequest
 from pkn_protocol.search.filters import TypedFilters
-from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages
+from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages, wanted_text
 from pkn_protocol.text.analysis import is_single_unspaced
+from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.whole import whole_stems
 from pknd.library.search.exact_places import sought_codes
+from pknd.library.search.understanding import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
 
 _LETTERS = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
@@ -18,10 +20,14 @@ _WITHIN = re.compile(rf"(?<![\w*-]){_LETTERS}+\*{_LETTERS}+(?![\w*-])")
 _AT_THE_BEGINNING = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
 
 
-def hint_for(query: Query, *, found: bool) -> str:
+def hint_for(query: Query, *, found: bool, is_sent: bool = False) -> str:
     """Say what a query excludes, why it matches nothing, or why its `*` does not work."""
     if _WITHIN.search(query.text) or (not found and _AT_THE_BEGINNING.search(query.text)):
         return "* works only at the end of a word, as in postg*"
+    parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent else ()
+    prefixes = {word.word for part in parts for word in asked_words(part) if word.is_beginning}
+    if len(prefixes) > MAX_PEER_PREFIXES or any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes):
+        return "other computers complete only three beginnings, of three letters or more"
     if excluded := excluded_parts(query.text):
         words = [f'"{part}"' for part in excluded]
         return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"

@@ -1,4 +1,4 @@
-"""Search of the local index, for the user's queries and for those of peers."""
+"""Retrieval and ranking of the documents that have a query's stems: the first step of the matcher."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import MOST_WORDS
-from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics, believed_mean
@@ -22,14 +21,13 @@ from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
 from pknd.library.search.exact_places import stored_verdict
-from pknd.library.search.item_passages import passages_for
 from pknd.library.search.outsiders import Outsiders, has_all_words
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.reasons import Reasons
 from pknd.library.search.strangers import LeftOut
 from pknd.library.search.texts import TextOf, no_text
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.index.index import IndexReader, collection
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.term_vectors import without_hashes
 from pknd.storage.store.records.lookup import (
@@ -42,14 +40,10 @@ from pknd.storage.store.records.lookup import (
     held_of_row,
 )
 
-Admit = Callable[[Held], bool]
-"""Predicate that tells whether an asking peer may see an item."""
 _EXAMINED_AT_ONCE = 64
 """Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING = 1e-9
-_MOST_BEHIND = 1000
-"""Maximum number of matches with a withheld text (the author's device lacks it) to pass for better ones."""
 _SPARE_PASSERS_BY = 20
 """Further matches of passers-by that are ranked. Then the search goes on among known people alone."""
 _MOST_TEXTS = 1000
@@ -66,12 +60,11 @@ class LocalHit:
 
     held: Held
     text_score: float
-    passage: Passage | None
     confirmed: bool
     rank: Rank
 
     def with_score(self, score: float) -> LocalHit:
-        return LocalHit(self.held, score, self.passage, self.confirmed, self.rank.with_text(score))
+        return LocalHit(self.held, score, self.confirmed, self.rank.with_text(score))
 
 
 def statistics_of(
@@ -95,7 +88,7 @@ def told_statistics(
 ) -> Statistics:
     """Count the public documents, and those with each query word, to send to peers along with a query.
 
-    Peers rank their answers by these counts, which are rounded. `left_out` are documents not to count.
+    Released peers rank their answers by these counts, which are rounded. `left_out` are not counted.
     """
     return _statistics(db, query, index, left_out, public_only=True).as_told()
 
@@ -111,7 +104,7 @@ def _statistics(
     index = index or IndexReader(db)
     totals = None if left_out is None else left_out.totals(public_only=public_only)
     if left_out is None or totals is None:
-        totals = collection(db, public_only=public_only)
+        totals = index.totals(public_only=public_only)
         found = [index.frequency(term.stems, public_only=public_only) for term in query.terms]
     else:
         found = [left_out.frequency(term.stems, index, public_only=public_only) for term in query.terms]
@@ -122,35 +115,6 @@ def _statistics(
         for place in places:
             found[place] = totals.documents
     return Statistics(totals.documents, believed_mean(totals.documents, totals.mean_length), tuple(found))
-
-
-def search(
-    db: sqlite3.Connection,
-    query: Query,
-    statistics: Statistics,
-    wanted: Filter,
-    *,
-    limit: int,
-    text_of: TextOf,
-    admit: Admit | None = None,
-    withheld: Mapping[int, Cid] = NONE_WITHHELD,
-) -> list[LocalHit]:
-    """Search the local index for a peer's query. Return the best hits by text score, with passages.
-
-    `admit` tells whether the peer may see an item (default: all). `withheld` maps row numbers to the ids of
-    items whose author failed to supply the text. Those items are ranked at half their score.
-    """
-    hits: list[LocalHit] = []
-    behind = 0
-    for hit in _matches(db, query, Matches(db, query, statistics), wanted, text_of, admit=admit):
-        vain = is_withheld(db, hit.held, withheld)
-        hits.append(replace(hit, rank=replace(hit.rank, claim=DEFAULT_WEIGHTS.in_vain)) if vain else hit)
-        behind += vain
-        if len(hits) - behind >= limit or behind >= _MOST_BEHIND:
-            break
-    hits.sort(key=lambda hit: -hit.rank.score)
-    passages = passages_for(db, [hit.held for hit in hits[:limit]], query, statistics, text_of)
-    return [replace(hit, passage=passage) for hit, passage in zip(hits, passages, strict=False)]
 
 
 def local_query(
@@ -170,7 +134,7 @@ def local_query(
     scored: Iterable[tuple[int, float]] | None = None,
     outsiders: Outsiders | None = None,
 ) -> list[LocalHit]:
-    """Search the local index for the user. Return the exact best `limit` hits by rank, without passages.
+    """Search the index, and return the exact best `limit` hits by rank.
 
     The rank combines text score, trust, ratings, and age at `wanted.now`, as weighted by `rank_weights`.
     `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
@@ -191,7 +155,7 @@ def local_query(
     def standing(row: Row) -> float:
         _, block, received, *_, scope = row
         author, kind, claimed = glance_at(block)
-        if outsiders is not None and author not in outsiders.view.near and not scope:
+        if outsiders is not None and author not in distances and not scope:
             return rank_weights.most(rated=False)
         return rank(
             1.0,
@@ -209,13 +173,13 @@ def local_query(
     matches = (
         Matches(db, query, statistics, index) if scored is None else sorted(scored, key=lambda one: -one[1])
     )
-    for hit in _matches(db, query, matches, wanted, text_of, best=best):
+    for hit in _matches(db, query, matches, wanted, text_of, best):
         vain = is_withheld(db, hit.held, withheld)
         ranked = rank_of(
             db, hit, wanted.now, distances, weights, colleagues, ratings, rank_weights, asked_in_vain=vain
         )
         ranked = outsiders.ranked(ranked, hit.held) if outsiders else ranked
-        best.enter(found := LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
+        best.enter(found := LocalHit(hit.held, hit.text_score, hit.confirmed, ranked))
         if outsiders and ranked.is_passer_by:
             passers_by.append(found)
             if len(passers_by) == limit + _SPARE_PASSERS_BY:
@@ -335,13 +299,11 @@ def _matches(
     matches: Iterable[tuple[int, float]],
     wanted: Filter,
     text_of: TextOf,
-    *,
-    admit: Admit | None = None,
-    best: _Best | None = None,
+    best: _Best,
 ) -> Iterator[LocalHit]:
     """Turn (document, text score) `matches`, best first, into hits that pass the filters and quoted phrases.
 
-    If `best`, the top hits so far, is given, skip documents that cannot rank among them.
+    Skip documents that cannot rank among `best`, the top hits so far.
     """
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)
@@ -354,23 +316,17 @@ def _matches(
         if hashes:
             lacking = without_hashes(db, [doc for doc, _ in part], hashes)
             part = [(doc, score) for doc, score in part if doc not in lacking]
-        if best is not None:
-            best.ratings.look_at([doc for doc, _ in part])
-            part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
-        allowed = admitted(db, [doc for doc, _ in part], (best and best.only) or wanted)
+        best.ratings.look_at([doc for doc, _ in part])
+        part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
+        allowed = admitted(db, [doc for doc, _ in part], best.only or wanted)
         for doc, score in part:
             row = allowed.get(doc)
-            if row is None or (best is not None and not best.may_take_row(row, score)):
+            if row is None or not best.may_take_row(row, score):
                 continue
             held = held_of_row(row)
             if not isinstance(held.record.body, Item):
                 continue
-            if admit is not None and not admit(held):
-                continue
             if reasons is not None and not reasons.admit(db, held, text_of):
-                # A peer may send any stems with a word.
-                if reasons.is_spent and best is None:
-                    return
                 continue
             confirmed = True
             if needs_text:
@@ -379,8 +335,8 @@ def _matches(
                 if verdict is False:
                     continue
                 confirmed = verdict is True
-            yield LocalHit(held, score, None, confirmed, Rank(score, 1.0, 1.0, 1.0))
-        if best is not None and not best.reaches(least):
+            yield LocalHit(held, score, confirmed, Rank(score, 1.0, 1.0, 1.0))
+        if not best.reaches(least):
             return
 
 

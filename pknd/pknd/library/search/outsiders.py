@@ -24,14 +24,18 @@ class Outsiders:
     def ranked(self, rank: Rank, held: Held, supplier: AuthorId | None = None) -> Rank:
         """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
         record, view = held.record, self.view
-        if view.distance(record.author, record.audience) is not None:
+        if record.author in view.steps or record.audience in view.circles:
             return rank
-        if supplier not in view.near and (copy := copy_of(self.db, record.item_id)):
+        if supplier not in view.steps and (copy := copy_of(self.db, record.item_id)):
             supplier = copy.supplier if copy.author == record.author else None
-        if supplier is not None and supplier in view.near:
-            return as_supplied(rank, view.distances[supplier], view.weights.get(supplier, 1.0), self.weights)
+        if supplier is not None and supplier in view.steps:
+            return self.supplied(rank, supplier)
         is_known = record.author in view.known or is_introduced(self.db, held.rowid)
         return rank if is_known else as_passer_by(rank, self.weights)
+
+    def supplied(self, rank: Rank, supplier: AuthorId) -> Rank:
+        steps = self.view.steps[supplier]
+        return as_supplied(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 
     def strangers(self) -> tuple[AuthorId, ...]:
         return tuple(items_by_author(self.db).keys() - self.view.known)

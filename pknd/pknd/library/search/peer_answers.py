@@ -1,16 +1,18 @@
-"""Local scoring of the signed records with which peers answer a query."""
+"""Ranking of peers' hits among the user's own (SPEC, Queries, Merging)."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.channel.messages import HitDetail
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import claimed_score
 from pkn_protocol.text.sketch import Sketch
 from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.full_texts import vector_here
@@ -21,7 +23,7 @@ from pknd.library.search.query_filters import admits, taken_back
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.reasons import Reasons
 from pknd.library.search.results import Findings
-from pknd.library.search.texts import TEXT_BYTES, no_text
+from pknd.library.search.texts import TEXT_BYTES, TextOf, is_searchable, no_text
 from pknd.library.search.typed_order import TypedOrder
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -45,81 +47,131 @@ class PeerAnswers:
         self._people = people
         self._withheld = withheld
 
-    async def scored(self, state: Findings, found: Sequence[PeerHit]) -> dict[Cid, float]:
+    async def scored(self, state: Findings, found: Sequence[PeerHit], peer: AuthorId) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
         view, now = self._people.view, self._env.now()
+        found = [_believed(hit, state, is_known=peer in view.neighbours) for hit in found]
         # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
-        new = {
-            one.record.id: one.record
-            for one in found
-            if one.record.id not in state.held or one.record.author not in view.near
-        }
+        new = [
+            hit
+            for hit in found
+            if hit.record.id not in state.held
+            or hit.record.author not in view.neighbours
+            or (hit.detail and hit.record.id not in state.searched)
+        ]
         # In a thread: each sketch is decoded, and texts are read from the disk.
         matches = (
-            await self._env.store.read(lambda db: self._matches(db, new, state, view, now)) if new else {}
+            await self._env.store.read(lambda db: self._matches(db, new, peer, state, view, now))
+            if new
+            else {}
         )
-        for one in found:
-            if match := matches.get(cid := one.record.id):
-                state.enter(match.held, match.rank, one.passage, confirmed=one.confirmed or match.confirmed)
+        for hit in found:
+            if match := matches.get(cid := hit.record.id):
+                # The passage belongs to the best score.
+                if hit.passage:
+                    state.peer_passages[cid] = hit.passage
+                state.enter(match.held, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed)
+                if hit.detail and cid not in state.searched:
+                    state.claims[cid] = hit.detail.corrected
             elif cid in state.ranks:
-                state.enter(state.held[cid], state.ranks[cid], one.passage, confirmed=one.confirmed)
-        return {
-            one.record.id: state.ranks[one.record.id].score for one in found if one.record.id in state.ranks
-        }
+                state.enter(state.held[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
+        return {cid: state.ranks[cid].score for hit in found if (cid := hit.record.id) in state.ranks}
 
     def _matches(
         self,
         db: sqlite3.Connection,
-        records: Mapping[Cid, Record],
+        hits: Sequence[PeerHit],
+        peer: AuthorId,
         state: Findings,
         view: PeopleView,
         now: int,
     ) -> dict[Cid, LocalHit]:
-        """Return the records that match the query and may be shown."""
-        withheld = self._withheld.records
-        held = {cid: one for cid in records if (one := get(db, cid)) is not None}
-        gone = taken_back(db, (record for cid, record in records.items() if cid not in held))
-        ratings = Ratings(db, view.distances, view.weights, now, view.colleagues)
+        """Return the hits that match the query and may be shown, unless they rank as high already."""
+        stored = {hit.record.id: held for hit in hits if (held := get(db, hit.record.id))}
+        gone = taken_back(db, (hit.record for hit in hits if hit.record.id not in stored))
+        ratings = Ratings(db, view.steps, view.weights, now, view.colleagues)
         outsiders = Outsiders(db, view, weights := self._config.config.rank_weights)
-        found, reasons, order = {}, Reasons(state.query), TypedOrder(state.query, state.statistics)
-        for cid, record in records.items():
+        found, scorer = {}, _Scorer(db, state, view)
+        for hit in hits:
+            record, cid = hit.record, hit.record.id
+            held, before = stored.get(cid) or _passing(record, now), state.ranks.get(cid)
+            if cid in gone or not (held.head and held.shown) or record.author in view.blocked:
+                continue
+            if held.rowid and is_searchable(state.text_of(db, held)):
+                state.searched.add(cid)
+            claim = None if cid in state.searched or record.author in view.doubted else hit.detail
             supplier = supply.supplier if (supply := state.supplies.get(cid)) else None
-            if cid in state.ranks:
-                if supplier in view.near:
-                    rank = outsiders.ranked(state.ranks[cid], state.held[cid], supplier)
-                    found[cid] = LocalHit(state.held[cid], rank.text, None, False, rank)
+            if before and supplier in view.neighbours:
+                lifted = outsiders.ranked(before, held, supplier)
+                if lifted.score > before.score:
+                    found[cid], before = LocalHit(held, lifted.text, False, lifted), lifted
+            if (before and not claim) or (match := scorer.match(held, claim)) is None:
                 continue
-            one = held.get(cid) or _passing(record, now)
-            if cid in gone or not (one.head and one.shown) or record.author in view.blocked:
-                continue
-            if not admits(state.wanted, record):
-                continue
-            found_by = without_sketch(record) if record.author in view.doubted else record
-            stems = None if has_page(record) else _stems_here(db, one, state)
-            text = text_score(found_by, state.query, state.statistics, stems, counted_web_page(db, record))
-            if text is None or (one.rowid and not reasons.admit(db, one, state.text_of)):
-                continue
-            verdict = stored_verdict(db, one, state.query, state.text_of if one.rowid else no_text)
-            if verdict is False:
-                continue
-            text += order.lead(db, one, state.text_of if one.rowid else no_text)
-            if state.question is not None:
-                text = state.question.text_score(db, one, text)
-            hit = LocalHit(one, text, None, bool(verdict), Rank(text, 1.0, 1.0, 1.0))
-            vain = is_withheld(db, one, withheld)
+            vain = is_withheld(db, held, self._withheld.records)
             rank = rank_of(
                 db,
-                hit,
+                match,
                 now,
-                view.distances,
+                view.steps,
                 view.weights,
                 view.colleagues,
                 ratings,
                 weights,
                 asked_in_vain=vain,
             )
-            found[cid] = replace(hit, rank=outsiders.ranked(rank, one, supplier))
+            rank = outsiders.ranked(rank, held, supplier)
+            if claim and record.author != peer:
+                # A claim must not borrow the standing of a nearer author.
+                rank = min(rank, outsiders.supplied(rank, peer), key=lambda factors: factors.score)
+            if before is None or rank.score > before.score:
+                found[cid] = replace(match, rank=rank)
         return found
+
+
+def _believed(hit: PeerHit, state: Findings, *, is_known: bool) -> PeerHit:
+    """Strip a hit of the claims that do not count. A peer `is_known` as a friend or colleague."""
+    sent, detail = state.sent[0] if state.sent else state.query, hit.detail
+    if len(sent.phrases) < len(state.query.phrases) and not (detail and sent.text == state.query.text):
+        # The peer has not seen all phrases.
+        return replace(hit, confirmed=False, detail=None)
+    if detail and not (
+        is_known
+        and all(word in state.correctable and instead.isalnum() for word, instead in detail.corrected)
+    ):
+        return replace(hit, detail=None)
+    return hit
+
+
+class _Scorer:
+    """Text scores of peers' hits: by the holder's claim, or else by the text or sketch."""
+
+    def __init__(self, db: sqlite3.Connection, state: Findings, view: PeopleView) -> None:
+        self._db, self._state, self._view = db, state, view
+        self._reasons, self._order = Reasons(state.query), TypedOrder(state.query, state.statistics)
+
+    def match(self, held: Held, claim: HitDetail | None) -> LocalHit | None:
+        db, state = self._db, self._state
+        if not admits(state.wanted, held.record):
+            return None
+        text_of = state.text_of if held.rowid else no_text
+        score = (
+            claimed_score(claim.relevance, state.sent_weight()) if claim else self._own_score(held, text_of)
+        )
+        if score is None or (verdict := stored_verdict(db, held, state.query, text_of)) is False:
+            return None
+        if state.question is not None:
+            score = state.question.text_score(db, held, score)
+        return LocalHit(held, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
+
+    def _own_score(self, held: Held, text_of: TextOf) -> float | None:
+        db, state, record = self._db, self._state, held.record
+        found_by = without_sketch(record) if record.author in self._view.doubted else record
+        stems = None if has_page(record) else _stems_here(db, held, state)
+        query = state.in_all_languages or state.query
+        score = text_score(found_by, query, state.statistics, stems, counted_web_page(db, record))
+        if score is None or (held.rowid and not self._reasons.admit(db, held, text_of)):
+            return None
+        return score + self._order.lead(db, held, text_of)
 
 
 def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | None:

@@ -19,13 +19,16 @@ from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
+from pknd.library.search.sections import at_time, on_page
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, get
 from pknd.storage.store.records.removed_devices import is_void
 
 _SEEN_PERSON = b"pkn query seen 1"
+_MAX_MARKS = 32
 
 
 @value_class
@@ -40,6 +43,7 @@ class PeerHit:
     passage: Passage | None
     author_records: tuple[Record, ...] = ()
     confirmed: bool = False
+    detail: m.HitDetail | None = None
 
 
 @value_class
@@ -87,6 +91,10 @@ def ask_message(
         author=wanted.author,
         kind=wanted.kind,
         since=wanted.since,
+        as_typed=request.as_typed,
+        dated_from=wanted.dated_from,
+        dated_until=wanted.dated_until,
+        public=wanted.audience == PUBLIC,
         seen=seen[: m.MOST_SEEN],
     )
 
@@ -149,6 +157,15 @@ async def ask_peer(
             await asyncio.gather(rest, return_exceptions=True)
 
 
+def answer_hit(
+    cid: Cid, score: float, passage: Passage | None, detail: m.HitDetail | None, *, confirmed: bool
+) -> m.AnswerHit:
+    if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
+        passage = Passage("", 0, ())
+    marks = tuple(place for mark in passage.marks[:_MAX_MARKS] for place in mark)
+    return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
+
+
 def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
     """Return the first hits that the query's limit and its budget of bytes allow.
 
@@ -158,6 +175,7 @@ def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
     size = 64
     for hit in hits[: ask.limit]:
         size += 64 + len(hit.passage.encode("utf-8")) + 4 * len(hit.marks)
+        size += sum(len("".join(pair).encode()) for pair in hit.detail.corrected) if hit.detail else 0
         if size > ask.most_bytes:
             break
         kept.append(hit)
@@ -182,7 +200,9 @@ async def _found(
     for hit in hits:
         record, author_records = fetched.get(hit.id) or (held.get(hit.id), ())
         if record is not None and isinstance(record.body, Item):
-            found.append(PeerHit(record, _passage(hit), author_records, hit.confirmed))
+            found.append(
+                PeerHit(record, _passage(hit, record.body), author_records, hit.confirmed, hit.detail)
+            )
     return found
 
 
@@ -225,9 +245,12 @@ def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Reco
     }
 
 
-def _passage(hit: m.AnswerHit) -> Passage | None:
+def _passage(hit: m.AnswerHit, item: Item) -> Passage | None:
     if not hit.passage:
         return None
     pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
     marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
-    return Passage(hit.passage, 0, marks)
+    passage, detail = Passage(hit.passage, 0, marks), hit.detail or m.HitDetail(0)
+    if detail.seconds is not None:
+        return at_time(passage, detail.seconds)
+    return on_page(passage, item, detail.page) if detail.page else passage

@@ -6,7 +6,7 @@ The store applies the same filters in SQL (`store.records.lookup.filter_clauses`
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from unicodedata import category
 
@@ -14,26 +14,54 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.moments import moment_of
 from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.search.filters import TypedFilters
+from pkn_protocol.search.filters import TypedFilters, split_filters
+from pkn_protocol.search.query import BadQuery, EmptyQuery
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.periods import checked_period
+from pknd.library.search.hints import typed_filters
+from pknd.library.search.matcher import Matcher
+from pknd.library.search.understanding import Understood
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.social.trust.references import find_person
+from pknd.social.trust.references import find_author
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.retract import retraction_against, retraction_of
 
 
+def interpret_request(
+    matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
+) -> tuple[Understood, Filter]:
+    """Read the words and the filters of the user's query. Raises DomainError."""
+    typed = TypedFilters()
+    try:
+        words, typed = split_filters(request.query)
+        wanted = wanted_by(matcher.db, view, request, typed, now, names)
+        return matcher.interpret(words, wanted, request.limit, as_typed=request.as_typed), wanted
+    except BadQuery as error:
+        if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
+            message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
+            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
+        raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+
+
 def wanted_by(
-    db: sqlite3.Connection, view: PeopleView, request: QueryRequest, typed: TypedFilters, now: int
+    db: sqlite3.Connection,
+    view: PeopleView,
+    request: QueryRequest,
+    typed: TypedFilters,
+    now: int,
+    names: Mapping[AuthorId, str],
 ) -> Filter:
     """Combine a request's filter options with the filters `typed` in its query. `now` is in ms.
+
+    `names` are those of the authors of recent results.
 
     Raises:
         DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
@@ -45,7 +73,9 @@ def wanted_by(
                 f"{typed_text[:80]!r} is neither a name nor a tag",
                 "leave that filter out, or write it as in tag:physics",
             )
-    authors = {find_person(db, view, one) for one in (request.author, typed.author) if one is not None}
+    authors = {
+        find_author(db, view, name, names) for name in (request.author, typed.author) if name is not None
+    }
     kinds = {str(one) for one in (request.kind, typed.kind) if one is not None}
     times = [one for one in (request.since, _moment(typed.since, now)) if one is not None]
     if len(authors) > 1 or len(kinds) > 1:

@@ -35,10 +35,6 @@ class Reasons:
         self._stems: dict[str, set[str]] = {}
         self._refuted = 0
 
-    @property
-    def is_spent(self) -> bool:
-        return self._refuted >= _MOST_REFUTED
-
     def admit(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> bool:
         """Tell whether an item has a reason to match. One whose text is missing may have."""
         # Related items are found by stems alone.
@@ -49,7 +45,7 @@ class Reasons:
         title = item.title.lower()
         if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
             return True
-        if self.is_spent:
+        if self._refuted >= _MOST_REFUTED:
             return False
         text = text_of(db, held)
         if text is None and (

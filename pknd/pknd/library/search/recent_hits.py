@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from cachetools import FIFOCache
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -34,6 +36,14 @@ class Supply:
 class RecentHits(FIFOCache[Cid, Supply]):
     def __init__(self) -> None:
         super().__init__(MOST_RECENT)
+        self.names: Mapping[AuthorId, str] = {}
+        """The names that the authors claim. It is replaced as a whole, so any thread may read it."""
+
+    def remember(self, hits: Mapping[Cid, Supply]) -> None:
+        self.update(hits)
+        new = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
+        if not new.items() <= self.names.items():
+            self.names = dict([*self.names.items(), *new.items()][-MOST_RECENT:])
 
 
 def add_supplies(
@@ -41,7 +51,7 @@ def add_supplies(
 ) -> None:
     """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
     peer = connection.peer
-    steps = view.distances.get(peer.author, float("inf")), part.is_forwarded
+    steps = view.steps.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:
         record, known = hit.record, found.get(hit.record.id)
         if (

@@ -6,18 +6,22 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncIterator
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.search.query import BadQuery, received_text
+from pkn_protocol.search.scoring import relevance_of
 from pknd.library.search.forwarding import Forwarder
-from pknd.library.search.local import LocalHit, search
-from pknd.library.search.peer_query import query_of, within_budget
-from pknd.library.search.texts import Texts, once_read
+from pknd.library.search.matcher import SPARE_MATCHES, Matcher, Matchers, matching_passages
+from pknd.library.search.peer_query import answer_hit, query_of, within_budget
+from pknd.library.search.texts import Texts, is_searchable, once_read
 from pknd.network.channel.connection import Connection
-from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.network.sync.service import Sync
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.own_circles import TRUSTED
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.index.catalogue import Catalogue, Group
 from pknd.storage.store.records.lookup import Filter
 
 _ANSWER_LIMIT = 50
@@ -32,12 +36,12 @@ class Responder:
         people: CurrentView,
         forwarder: Forwarder,
         sync: Sync,
-        withheld: WithheldTexts,
+        matchers: Matchers,
     ) -> None:
         self._env = env
         self._people = people
         self._sync = sync
-        self._withheld = withheld
+        self._matchers, self._catalogue = matchers, Catalogue()
         self._texts = Texts(env.store.files, for_peers=True)
         self._forwarder = forwarder
 
@@ -46,44 +50,72 @@ class Responder:
         others = self._forwarder.choose_peers(connection, ask)
         own = partial(self._own, connection=connection, ask=ask)
         if not others or ask.nodes <= 0:
-            yield m.Answers(tuple(await self._env.store.read(own)), asked=1, cut=bool(others))
+            hits, _ = await self._env.store.read(own)
+            yield m.Answers(tuple(hits), asked=1, cut=bool(others))
             return
         # The others search while this machine does.
         forwarding = asyncio.create_task(self._forwarder.forward(others, ask))
         try:
-            hits = await self._env.store.read(own)
+            hits, whole = await self._env.store.read(own)
             yield m.Answers(tuple(hits), asked=1, more=True)
-            heard, known = await forwarding, {hit.id for hit in hits}
-            new = within_budget([hit for hit in heard.hits if hit.id not in known], ask)
+            heard = await forwarding
+            # The holder of a text knows more of it than its summary told here.
+            new = within_budget([hit for hit in heard.hits if hit.id not in whole], ask)
             yield replace(heard, hits=tuple(new))
         finally:
             forwarding.cancel()
 
-    def _own(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> list[m.AnswerHit]:
-        query, statistics = query_of(ask)
-        view = self._people.view
-        wanted = Filter(ask.tags, ask.author, ask.kind, ask.since, None, self._env.now(), authors_tags=True)
-        found = search(
-            db,
-            query,
-            statistics,
-            wanted,
-            limit=min(ask.limit, _ANSWER_LIMIT),
-            text_of=once_read(self._texts.of),
-            withheld=self._withheld.records,
-            admit=lambda held: (
-                self._sync.may_see(connection, held.scope)
-                and (held.record.author in view.distances or held.record.author == connection.peer.author)
-            ),
+    def _own(
+        self, db: sqlite3.Connection, connection: Connection, ask: m.Ask
+    ) -> tuple[list[m.AnswerHit], set[Cid]]:
+        has_key = cache(partial(self._sync.may_see, connection))
+        may_read = partial(_may_read, self._people.view, connection.peer.author)
+        subset = self._catalogue.subset(
+            db, lambda group: not (ask.public and group.scope) and has_key(group.scope) and may_read(group)
         )
-        return within_budget([_answer_hit(hit) for hit in found], ask)
+        return answer_with(self._matchers.within(db, subset, once_read(self._texts.of)), ask, self._env.now())
 
 
-def _answer_hit(hit: LocalHit) -> m.AnswerHit:
-    passage = hit.passage.text if hit.passage is not None else ""
-    marks = [place for mark in (hit.passage.marks if hit.passage is not None else ()) for place in mark]
-    if len(passage.encode("utf-8")) > m.PASSAGE_BYTES:
-        passage, marks = "", []
-    return m.AnswerHit(
-        hit.held.record.id, int(hit.text_score * 1000), passage, tuple(marks[:64]), hit.confirmed
+def _may_read(view: PeopleView, asker: AuthorId, group: Group) -> bool:
+    """Tell whether a peer that has their key is answered from some documents."""
+    author, audience = group.author, group.audience or ""
+    # A former reader has the old key, under which recognised words may still arrive.
+    if audience in view.circles and asker not in view.members(audience):
+        return False
+    if audience == TRUSTED and author == view.me != asker and asker not in view.trusted:
+        return False
+    # A stranger must not learn who the user's colleagues are.
+    return author == asker or author in (view.neighbours if asker in view.neighbours else view.near)
+
+
+def answer_with(matcher: Matcher, ask: m.Ask, now: int) -> tuple[list[m.AnswerHit], set[Cid]]:
+    """Return the hits for a peer's query, and the ids of those whose texts are here."""
+    wanted = Filter(ask.tags, ask.author, ask.kind, ask.since, None, now, authors_tags=True)
+    wanted = replace(wanted, dated_from=ask.dated_from, dated_until=ask.dated_until)
+    limit, words = min(ask.limit, _ANSWER_LIMIT), received_text(query_of(ask)[0])
+    try:
+        understood = matcher.interpret(words, wanted, limit, as_typed=ask.as_typed, is_remote=True)
+    except BadQuery:
+        return [], set()
+    found = matcher.match(understood, wanted, limit + SPARE_MATCHES)
+    items = [hit.held for hit in found.hits[:limit]]
+    passages = matching_passages(
+        matcher.db, items, understood, found.statistics, found.by_parts, matcher.text_of
     )
+    stems = {term.word: term.stems for term in understood.query.terms}
+    corrected = {
+        (slip.word, slip.instead): matcher.index.documents(stems[slip.word]) for slip in understood.corrected
+    }
+    hits = []
+    for hit in found.hits[:limit]:
+        passage = passages[cid := hit.held.record.id]
+        detail = m.HitDetail(
+            relevance_of(hit.rank.score, found.statistics),
+            passage.page if passage else None,
+            passage.seconds if passage else None,
+            tuple(pair for pair, docs in corrected.items() if hit.held.rowid in docs),
+        )
+        hits.append(answer_hit(cid, hit.text_score, passage, detail, confirmed=hit.confirmed))
+    return within_budget(hits, ask), {
+        held.record.id for held in items if is_searchable(matcher.text_of(matcher.db, held))
+    }

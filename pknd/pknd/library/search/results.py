@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import nsmallest
 from itertools import starmap
@@ -23,6 +23,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import PASSER_BY, Rank
 from pkn_protocol.search.scoring import Statistics
@@ -31,8 +32,7 @@ from pkn_protocol.values import value_class
 from pknd.library.reading.summaries import Holders, fields_of, summary_of, supplier_name
 from pknd.library.reading.whereabouts import parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
-from pknd.library.search.compounds import Parted, with_parts
-from pknd.library.search.item_passages import passages_for
+from pknd.library.search.matcher import matching_passages
 from pknd.library.search.outsiders import has_all_words
 from pknd.library.search.recent_hits import Supply
 from pknd.library.search.sections import fragment_of
@@ -66,8 +66,14 @@ class Findings:
     wanted: Filter
     understood: Understood
     arriving: bool = False
-    is_typing: bool = False
-    """The last word is unfinished. The next key replaces these hits, so they are not rescored."""
+    in_all_languages: Query | None = None
+    """The query with the stems that any peer's sketch may have."""
+    correctable: Collection[str] = ()
+    """The typed words that a peer may correct."""
+    claims: dict[Cid, Sequence[tuple[str, str]]] = field(default_factory=dict)
+    """The hits that rank by a peer's word, each with the corrections by which it was found."""
+    searched: set[Cid] = field(default_factory=set)
+    """Peers' hits whose texts are here, so that no claim counts for them."""
     by_parts: Collection[int] = ()
     """Documents that have a word of the query only within a compound."""
     comments: CommentsFound = field(default_factory=dict)
@@ -155,16 +161,43 @@ class Findings:
                 return [*groups[:-1], VariantGroup(hit)]
         return groups
 
-    def still_meant(self) -> tuple[Suggestion, ...]:
+    def sent_weight(self) -> float:
+        """Add up the weights of the terms that peers get."""
+        sent = self.sent[0] if self.sent else self.query
+        words = {term.word for term in (self.query if sent.text == self.query.text else sent).terms}
+        pairs = zip(self.query.terms, self.statistics.weights(), strict=True)
+        return sum(weight for term, weight in pairs if term.word in words)
+
+    def has_wrong_correction(self) -> bool:
+        """Tell whether a peer has a word that was taken for a typing error."""
+        return any(map(self._is_written, {slip.word for slip in self.corrected(self.claims)}))
+
+    def corrected(self, hits: Iterable[Cid]) -> tuple[Suggestion, ...]:
+        """List this computer's corrections, and then those by which peers found some hits."""
+        found = {(slip.word, slip.instead.casefold()): slip for slip in self.understood.corrected}
+        counts = Counter(pair for cid in hits for pair in self.claims.get(cid, ()))
+        for (word, instead), documents in counts.items():
+            found.setdefault((word, instead.casefold()), Suggestion(word, instead, documents))
+        return tuple(found.values())
+
+    def still_meant(self, corrected: Sequence[Suggestion]) -> tuple[Suggestion, ...]:
         """Return the spelling suggestions, except for typed words that occur in a peer's hits."""
-        if not self.understood.meant:
-            return ()
-        typed = {term.word: term.stems - term.local for term in self.query.terms}
-        documents = [terms_of(held.record).classes for held in self.held.values() if not held.rowid]
-        return tuple(
-            one
-            for one in self.understood.meant
-            if all(typed[one.word].isdisjoint(classes) for classes in documents)
+        words = {slip.word for slip in corrected}
+        offered = (slip for slip in self.understood.meant if slip.word not in words)
+        return (*corrected, *(slip for slip in offered if not self._is_written(slip.word)))
+
+    def _is_written(self, word: str) -> bool:
+        stems = {term.word: term.stems - term.local for term in (self.in_all_languages or self.query).terms}[
+            word
+        ]
+        far = (
+            held.record
+            for cid, held in self.held.items()
+            if not held.rowid and word not in dict(self.claims.get(cid, ()))
+        )
+        # A sketch lacks the late words of a long text.
+        return any(not stems.isdisjoint(terms_of(record).classes) for record in far) or any(
+            has_phrases(passage.text, [[word]]) for passage in self.peer_passages.values()
         )
 
 
@@ -174,6 +207,7 @@ class Shown:
 
     hits: tuple[Hit, ...]
     meant: tuple[Suggestion, ...]
+    corrected: tuple[Suggestion, ...]
 
 
 @value_class
@@ -192,12 +226,14 @@ class Presenter:
         self._find_passages(db, ids)
         summaries = [self._summary(db, cid) for cid in ids]
         hits = tuple(self._hit(db, *pair) for pair in zip(groups, summaries, strict=True))
-        return Shown(hits, self.findings.still_meant() if final else ())
+        corrected = self.findings.corrected(ids)
+        return Shown(hits, self.findings.still_meant(corrected) if final else (), corrected)
 
     def _hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
         findings, cid = self.findings, group.shown.record.id
         rank, held = findings.ranks[cid], findings.held[cid]
-        passage = findings.passages.get(cid) or findings.peer_passages.get(cid)
+        own, theirs = findings.passages.get(cid), findings.peer_passages.get(cid)
+        passage = (theirs or own) if cid in findings.claims else (own or theirs)
         comments = findings.comments.get(held.record.item_id, ())
         question, place = findings.question, place_of(db, held.record.item_id)
         return Hit(
@@ -231,7 +267,7 @@ class Presenter:
         if cid not in known:
             known[cid] = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
         values = dict(known[cid])
-        if (supply := self.findings.supplies.get(cid)) and supply.record.author not in self.view.near:
+        if (supply := self.findings.supplies.get(cid)) and supply.record.author not in self.view.neighbours:
             author, name = supply.record.author, supply.claimed_name
             values["through"] = supplier_name(self.view, supply.supplier) or values["through"]
             if name and author not in self.view.names and author not in self.view.known:
@@ -248,14 +284,6 @@ class Presenter:
             for cid in ids
             if cid not in found.passages and (cid not in found.peer_passages or text_of(db, found.held[cid]))
         ]
-        by_compounds = defaultdict[tuple[bool, tuple[Parted, ...]], list[Held]](list)
-        for held in new:
-            parted = tuple(word for word in found.understood.parted if held.rowid in word.docs)
-            by_compounds[held.rowid in found.by_parts, parted].append(held)
-        for (is_part, parted), items in by_compounds.items():
-            wider = found.understood.wider if is_part else None
-            query, statistics = with_parts(wider or found.query, parted, found.statistics)
-            for held, passage in zip(items, passages_for(db, items, query, statistics, text_of), strict=True):
-                if found.question is not None:
-                    passage = found.question.passage(db, held, query, passage, text_of)
-                found.passages[held.record.id] = passage
+        found.passages |= matching_passages(
+            db, new, found.understood, found.statistics, found.by_parts, text_of, found.question
+        )

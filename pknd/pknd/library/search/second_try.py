@@ -1,4 +1,4 @@
-"""Second run of a search: without spelling corrections if a peer has the typed word, or without quotes."""
+"""Second run of a search, without its quotes."""
 
 from __future__ import annotations
 
@@ -36,15 +36,10 @@ async def with_second_try(request: QueryRequest, ask: _Ask) -> Updates:
 
 
 async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
-    request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
-    if not set(first.corrected) <= set(first.did_you_mean):
-        # A peer has the word that was taken for a typing error.
-        second = await final_result(ask(replace(request, as_typed=True)))
-        second = second if second.hits else first
-    elif not first.hits and '"' in with_straight_quotes(request.query):
-        second = await _without_phrases(request, first, ask)
-    else:
+    if first.hits or '"' not in with_straight_quotes(request.query):
         return first
+    request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
+    second = await _without_phrases(request, first, ask)
     if second.hits is first.hits:
         return second
     return replace(second, query=first.query, elapsed_ms=first.elapsed_ms + second.elapsed_ms)
@@ -63,6 +58,7 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
     if not is_question:
         request = replace(request, scope=Scope.LOCAL, limit=1)
     second = await final_result(ask(replace(request, query=unquoted)))
+    first = replace(first, asked=tuple(sorted({*first.asked, *second.asked})))
     if not second.hits:
         return first
     if not is_question:
@@ -71,5 +67,9 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
         )
     hits = tuple(replace(hit, confirmed=False) for hit in second.hits)
     return replace(
-        second, hits=hits, unquoted=unquoted, hint="no text has the phrase; these results are without it"
+        second,
+        hits=hits,
+        asked=first.asked,
+        unquoted=unquoted,
+        hint="no text has the phrase; these results are without it",
     )

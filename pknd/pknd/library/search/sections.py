@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from urllib.parse import quote
 
 from pkn_protocol.amounts import clock
@@ -48,11 +49,15 @@ def with_section(passage: Passage, text: str, item: Item, starts: Starts, number
         target = ""
     if section == item.title and top < _NEAR_CHARS:
         section = name = ""
-    page, kind = None, item.payload and document_format(item.payload.type, item.name)
-    if kind and kind.suffixes[0] in PAGE_NAMES and PAGE_BREAK in text:
-        page = text.count(PAGE_BREAK, 0, begin) + 1
-        section = f"{PAGE_NAMES[kind.suffixes[0]]} {page}"
-    return Passage(passage.text, begin, passage.marks, section, name, target, page)
+    passage = Passage(passage.text, begin, passage.marks, section, name, target)
+    return on_page(passage, item, text.count(PAGE_BREAK, 0, begin) + 1) if PAGE_BREAK in text else passage
+
+
+def on_page(passage: Passage, item: Item, page: int) -> Passage:
+    """Place a passage on a page or slide, if the item's format has such."""
+    kind = item.payload and document_format(item.payload.type, item.name)
+    name = PAGE_NAMES.get(kind.suffixes[0]) if kind else None
+    return replace(passage, section=f"{name} {page}", page=page) if name else passage
 
 
 def first_mark(passage: Passage, text: str, begin: int) -> int:

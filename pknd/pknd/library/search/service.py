@@ -2,63 +2,47 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, closing
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, ENOUGH_MS, QueryRequest, QueryResult, Scope
-from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
-from pkn_protocol.search.filters import TypedFilters, split_filters
-from pkn_protocol.search.patience import PeerCandidate
-from pkn_protocol.search.query import BadQuery, EmptyQuery, excluded_parts, sent_part
+from pkn_protocol.search.query import Term, excluded_parts, parse_query, sent_part
 from pkn_protocol.search.variants import VariantGroup, Variants
-from pknd.base.errors import DomainError
+from pkn_protocol.text.languages import STEMMERS
 from pknd.base.services import QueryUpdate
 from pknd.library.reading.summaries import Holders
-from pknd.library.search.comments import with_commented
-from pknd.library.search.compound_parts import CompoundParts, by_parts
-from pknd.library.search.compounds import with_parted
-from pknd.library.search.full_texts import scored_by_texts
-from pknd.library.search.hints import hint_for, is_poor, typed_filters
-from pknd.library.search.local import local_query, statistics_of, told_statistics
+from pknd.library.search.hints import hint_for, is_poor
+from pknd.library.search.local import told_statistics
+from pknd.library.search.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, Matchers
 from pknd.library.search.meaning.service import Meaning
-from pknd.library.search.originals import without_originals
-from pknd.library.search.outsiders import Outsiders
 from pknd.library.search.peer_answers import PeerAnswers
 from pknd.library.search.peer_query import ask_message, seen_hash
-from pknd.library.search.query_filters import wanted_by
+from pknd.library.search.query_filters import interpret_request
 from pknd.library.search.recent_hits import RecentHits, add_supplies
+from pknd.library.search.recipients import Recipients
 from pknd.library.search.results import Findings, Presenter, Shown
 from pknd.library.search.second_try import with_second_try
-from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
-from pknd.library.search.typed_order import TypedOrder
-from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
 from pknd.library.search.waiting import Round, Silences
-from pknd.library.search.whole_codes import with_whole_codes
-from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
-from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.index.index import IndexReader, is_mostly_english, query_languages
-from pknd.storage.store.index.vocabulary import stems_beginning_with
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.index.index import is_mostly_english
+from pknd.storage.store.index.vocabulary import words_beginning_with
 
 _MORE_THAN_SHOWN = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
-_MOST_SPARE, _MOST_SPARE_BY_MEANING = 10, 60
-"""Maximum number of extra matches in the first pass: as many as rescoring may push down."""
-_MOST_MATCHES = 4000
-"""Maximum number of matches examined when most of them are copies."""
+_SPARE_BY_MEANING = 60
+"""Extra matches in the first pass: as many as meaning may push down."""
 _FEW_MATCHES = 100
 """Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
 
@@ -78,6 +62,7 @@ class Queries:
         meaning: Meaning,
         silences: Silences,
         recent: RecentHits,
+        matchers: Matchers,
     ) -> None:
         self._meaning = meaning
         self._env = env
@@ -86,8 +71,7 @@ class Queries:
         self._network = network
         self._sync = sync
         self._fetcher = fetcher
-        self._strangers = Strangers()
-        self._parts = CompoundParts()
+        self._matchers = matchers
         texts = Texts(env.store.files)
         self._text_of = texts.of
         self._holders = holders
@@ -106,28 +90,23 @@ class Queries:
 
     async def is_beginning(self, word: str) -> bool:
         """Tell whether a word of the local texts begins with these letters."""
-        return bool(await self._env.store.read(lambda db: stems_beginning_with(db, word, ())))
+        return bool(await self._env.store.read(lambda db: words_beginning_with(db, word)))
 
     async def fitting_model(self) -> str:
         """Name the model for search by meaning that suits the languages of the local texts."""
         return "english" if await self._env.store.read(is_mostly_english) else "multilingual"
 
-    def peers(self, scope: Scope) -> dict[DeviceId, Connection]:
-        """List the connections that a query may ask."""
-        near = self._people.view.near
-        return {
-            device: connection
-            for device, connection in self._network.connections.items()
-            if scope is Scope.EVERYONE or (scope is Scope.HORIZON and connection.peer.author in near)
-        }
+    def recipients(self, scope: Scope, circle: str | None) -> Recipients:
+        """Choose the peers that a query may ask. Raises DomainError for an unknown audience."""
+        return Recipients(self._people.view, self._sync, self._network.connections.values(), scope, circle)
 
     async def _ask_once(
         self, request: QueryRequest, *, is_default: bool
     ) -> AsyncGenerator[QueryUpdate, None]:
-        began, peers = self._env.monotonic(), self.peers(request.scope)
-        state, first = await self._local(request, alone=not peers)
-        fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()})
-        result = partial(self._result, request, state, fan, began)
+        began, recipients = self._env.monotonic(), self.recipients(request.scope, request.circle)
+        state, first = await self._local(request, alone=not (peers := recipients.peers))
+        fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()}, recipients.budget)
+        result = partial(self._result, request, fan, began)
         patience_ms = ENOUGH_MS if is_default else request.timeout_ms
         round_ = Round(self._env, self._silences, patience_ms)
         if peers and state.sent is not None:
@@ -139,7 +118,7 @@ class Queries:
             )
             # From here, since loading a model must not use up the time of the peers.
             asked_ms, is_changed = self._env.monotonic() * 1000, True
-            effects = fan.start(self._candidates(state, request, peers, round_), asked_ms)
+            effects = fan.start(recipients.candidates(state, request.limit, round_), asked_ms)
             with closing(round_):
                 while True:
                     for effect in effects:
@@ -149,41 +128,31 @@ class Queries:
                     if fan.finished:
                         break
                     if is_changed and not round_.has_unread:
-                        yield QueryUpdate(await result(first), final=False)
+                        yield QueryUpdate(await result(state, first), final=False)
                         first, is_changed = None, False
                     wait_ms = DEFAULT_TIMEOUT_MS if is_default and not state.ranks else patience_ms
                     effects = await self._next(fan, state, round_, asked_ms + wait_ms)
-        last = await result(None if peers else first, final=True, complete=round_.is_complete)
-        if request.scope is not Scope.LOCAL and state.sent is not None:
-            last = self._with_gaps(last, round_, peers)
-        yield QueryUpdate(last, final=True)
-
-    def _with_gaps(
-        self, result: QueryResult, round_: Round, peers: Mapping[DeviceId, Connection]
-    ) -> QueryResult:
-        """Name the people whose answers a result lacks."""
-        view = self._people.view
-
-        def names(connections: Iterable[Connection]) -> tuple[str, ...]:
-            return tuple(sorted(map(view.called, {one.peer.author for one in connections})))
-
-        return replace(
-            result,
-            silent=names(round_.asked.keys() - round_.answered.keys()),
-            silent_behind=names(one for one, part in round_.answered.items() if part.partial),
-            offline=tuple(
-                sorted(map(view.called, view.trusted - {one.peer.author for one in peers.values()}))
-            ),
-            unasked=names(set(peers.values()) - round_.asked.keys()),
-            unasked_behind=names(one for one, part in round_.answered.items() if part.cut),
+        if (state.understood.corrected or any(state.claims.values())) and round_.parts:
+            state = await self._without_wrong_corrections(request, state, round_)
+        last = await result(state, None if peers else first, final=True, complete=round_.is_complete)
+        yield QueryUpdate(
+            last if request.scope is Scope.LOCAL else recipients.report(last, round_), final=True
         )
+
+    async def _without_wrong_corrections(
+        self, request: QueryRequest, state: Findings, round_: Round
+    ) -> Findings:
+        """Rank the answers again as typed, if one has the word. Asking again would tell what is missing."""
+        if not await asyncio.to_thread(state.has_wrong_correction):
+            return state
+        again, _ = await self._local(replace(request, as_typed=True), alone=False)
+        again.supplies = state.supplies
+        for connection, part in round_.parts:
+            await self._incoming.scored(again, part.hits, connection.peer.author)
+        return again if again.ranks else state
 
     def _are_items_arriving(self) -> bool:
         return self._fetcher.is_fetching_new or not self._sync.is_caught_up(compared=True)
-
-    def _is_in_step(self, device: DeviceId) -> bool:
-        peer = self._sync.peers().get(device)
-        return peer is not None and peer.in_step.is_set()
 
     async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
         """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
@@ -191,29 +160,40 @@ class Queries:
         `alone` means that no peer will be asked, so these hits are final.
         """
         question, problem = (None, "") if request.words_only else await self._meaning.question(request.query)
-        view, withheld, holders = self._people.view, self._fetcher.withheld.records, self._holders()
+        view, holders = self._people.view, self._holders()
         # Before the search, which misses the items that arrive while it runs.
         arriving = self._are_items_arriving()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
         is_typing = request.words_only and request.query.endswith("*")
         spare = (
-            max(0 if is_typing else _MOST_SPARE, request.limit // 4)
+            max(0 if is_typing else SPARE_MATCHES, request.limit // 4)
             if question is None
-            else _MOST_SPARE_BY_MEANING
+            else _SPARE_BY_MEANING
         )
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + spare)
 
         def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
-            return len(groups) >= request.limit or len(found.held) < limit or limit >= _MOST_MATCHES
+            return len(groups) >= request.limit or len(found.held) < limit or limit >= MAX_MATCHES
 
         def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
-            index = IndexReader(db)
-            found = self._begun(db, index, request, view, withheld)
-            found.text_of, found.variants, found.is_typing = text_of, variants, is_typing
+            matcher = self._matchers.for_user(db, view, self._config.config, text_of)
+            understood, wanted = interpret_request(
+                matcher, view, request, self._env.now(), self._recent.names
+            )
+            # The next key replaces the hits of an unfinished word, so they are not rescored.
+            local = matcher.match(
+                understood, wanted, limit, rescore=not is_typing, in_comments=True, question=question
+            )
+            found = Findings(understood.query, local.statistics, None, wanted, understood)
+            found.by_parts, found.comments = local.by_parts, local.comments
+            found.text_of, found.variants = text_of, variants
             found.question, found.meaning_problem = question, problem
             found.arriving = arriving or has_unread(db)
-            self._find(db, index, found, view, withheld, limit)
+            for hit in local.hits:
+                found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
+            if not alone:
+                _prepare_for_peers(found, matcher, as_typed=request.as_typed)
             if len(found.held) > _FEW_MATCHES or not suffices(found, groups := found.groups(view, request)):
                 return found, None
             return found, Presenter(request, found, view, holders, {}).shown(db, groups, final=alone)
@@ -224,140 +204,9 @@ class Queries:
                 return found, shown
             # Copies of a few texts must not keep all others out.
             limit *= _MORE_THAN_SHOWN
-            if limit * _MORE_THAN_SHOWN > _MOST_MATCHES:
+            if limit * _MORE_THAN_SHOWN > MAX_MATCHES:
                 # The last try would repeat all the work of this one.
-                limit = _MOST_MATCHES
-
-    def _find(
-        self,
-        db: sqlite3.Connection,
-        index: IndexReader,
-        found: Findings,
-        view: PeopleView,
-        withheld: Mapping[int, Cid],
-        limit: int,
-    ) -> None:
-        """Add the best local matches to `found`, searching the index, full texts, comments and embeddings."""
-        query, statistics, text_of = found.query, found.statistics, found.text_of
-        weights = self._config.config.rank_weights
-        ranked_for = partial(
-            local_query,
-            db,
-            statistics=statistics,
-            wanted=found.wanted,
-            index=index,
-            limit=limit,
-            text_of=text_of,
-            distances=view.distances,
-            weights=view.weights,
-            colleagues=view.colleagues,
-            rank_weights=weights,
-            withheld=withheld,
-            outsiders=Outsiders(db, view, weights),
-        )
-        ranked = partial(ranked_for, query)
-        hits = ranked()
-        if not found.is_typing:
-            hits = scored_by_texts(
-                db, hits, query, statistics, text_of=text_of, doubted=view.doubted, index=index
-            )
-        hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
-        if wider := found.understood.wider:
-            more = by_parts(db, index, hits, query, wider, ranked, text_of=text_of, limit=limit)
-            hits, found.by_parts = [*({hit.held.rowid: hit for hit in hits} | more).values()], set(more)
-        hits = TypedOrder(query, statistics).applied(db, index, hits, text_of, ranked_for)
-        hits, found.comments = with_commented(
-            db,
-            hits,
-            query,
-            statistics,
-            found.wanted,
-            view,
-            index=index,
-            text_of=text_of,
-            rank_weights=weights,
-        )
-        hits = with_whole_codes(db, hits, query, text_of, ranked_for)
-        if found.question is not None:
-            hits = found.question.blended(
-                db,
-                hits,
-                query,
-                statistics,
-                found.wanted,
-                index=index,
-                ranker=lambda scored: ranked(scored=scored),
-                doubted=view.doubted,
-                limit=limit // 2,
-            )
-        for hit in without_originals(db, hits, text_of):
-            found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
-
-    def _begun(
-        self,
-        db: sqlite3.Connection,
-        index: IndexReader,
-        request: QueryRequest,
-        view: PeopleView,
-        withheld: Mapping[int, Cid],
-    ) -> Findings:
-        """Parse the query and collect its document statistics.
-
-        Raises:
-            DomainError: the query cannot be parsed.
-        """
-        typed = TypedFilters()
-        try:
-            words, typed = split_filters(request.query)
-            langs = query_languages(db, self._config.config.lang)
-            wanted = wanted_by(db, view, request, typed, self._env.now())
-            # Filters may leave few of the texts that have the whole words.
-            enough = request.limit if wanted == Filter(now=wanted.now) else _MOST_MATCHES
-            widen = partial(self._parts.widened, db, index, langs=langs, limit=enough)
-            understood = understand(
-                db, index, words, langs, wanted, text_of=self._text_of, as_typed=request.as_typed, widen=widen
-            )
-        except BadQuery as error:
-            if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
-                message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
-                raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
-            raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
-        query = understood.query
-        left_out = self._strangers.left_out(db, view.distances, withheld)
-        statistics = statistics_of(db, query, index, left_out)
-        sent = None
-        if request.scope is not Scope.LOCAL:
-            sent = sent_part(query, told_statistics(db, query, index, left_out))
-        return Findings(query, statistics, sent, wanted, understood)
-
-    def _candidates(
-        self, state: Findings, request: QueryRequest, peers: Mapping[DeviceId, Connection], round_: Round
-    ) -> list[PeerCandidate]:
-        view = self._people.view
-        # They have the texts that are not here.
-        confirming = state.unconfirmed_authors(request.limit)
-        promise: dict[AuthorId, float] = {}
-        for cid, ranked in state.ranks.items():
-            author = state.held[cid].record.author
-            promise[author] = promise.get(author, 0.0) + ranked.score
-        found = []
-        for device, connection in peers.items():
-            author = connection.peer.author
-            beyond = author in view.distances and self._sync.knows_others(connection)
-            found.append(
-                PeerCandidate(
-                    device,
-                    author,
-                    view.distances.get(author),
-                    promise.get(author, 0.0),
-                    unknown=beyond or author not in view.distances or not self._is_in_step(device),
-                    rtt_ms=connection.rtt_ms,
-                    silences=int(not round_.awaits(connection)),
-                    confirms=author in confirming,
-                    beyond=beyond,
-                )
-            )
-        return found
+                limit = MAX_MATCHES
 
     async def _next(self, fan: FanOut, state: Findings, round_: Round, deadline_ms: float) -> list[Effect]:
         now = self._env.monotonic() * 1000
@@ -373,16 +222,16 @@ class Queries:
         if part is None:
             return fan.failed(device, now)
         add_supplies(state.supplies, part, connection, self._people.view)
-        scores = await self._incoming.scored(state, part.hits)
+        scores = await self._incoming.scored(state, part.hits, connection.peer.author)
         fan.confirm(state.unconfirmed_authors(fan.limit))
         return fan.answered(device, scores, now, more=part.more)
 
     async def _result(
         self,
         request: QueryRequest,
-        found: Findings,
         fan: FanOut,
         began: float,
+        found: Findings,
         shown: Shown | None = None,
         *,
         final: bool = False,
@@ -394,7 +243,7 @@ class Queries:
             groups = await found.grouped(view, request)
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
-            self._recent.update(
+            self._recent.remember(
                 {cid: found.supplies[cid] for cid in found.summaries if cid in found.supplies}
             )
         return QueryResult(
@@ -405,10 +254,10 @@ class Queries:
             peers_answered=fan.answers,
             elapsed_ms=(self._env.monotonic() - began) * 1000,
             hits=shown.hits,
-            hint=hint_for(found.query, found=bool(shown.hits)),
+            hint=hint_for(found.query, found=bool(shown.hits), is_sent=fan.asked > 0),
             excluded=excluded_parts(found.query.text),
             did_you_mean=shown.meant,
-            corrected=found.understood.corrected,
+            corrected=shown.corrected,
             arriving=found.arriving,
             meaning_problem=found.meaning_problem,
             meaning_may_help=final
@@ -418,3 +267,15 @@ class Queries:
             and not shown.meant
             and is_poor(found.query, shown.hits),
         )
+
+
+def _prepare_for_peers(found: Findings, matcher: Matcher, *, as_typed: bool) -> None:
+    """Stem the words in all languages of sketches, and without this computer's expansions."""
+    query, plain = found.query, parse_query(found.query.text, STEMMERS)
+    found.sent = sent_part(plain, told_statistics(matcher.db, plain, matcher.index, matcher.left_out))
+    terms = tuple(
+        Term(own.word, own.stems | more.stems, (own.local - more.stems) | more.local)
+        for own, more in zip(query.terms, plain.terms, strict=True)
+    )
+    found.in_all_languages = replace(query, terms=terms, excluded=query.excluded + plain.excluded)
+    found.correctable = () if as_typed else found.understood.unknown

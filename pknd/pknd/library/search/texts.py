@@ -53,6 +53,11 @@ class ScannedPages(PartialText):
     __slots__ = ()
 
 
+def is_searchable(text: str | None) -> bool:
+    """Tell whether this computer has all the words of a text that any index would have."""
+    return text is not None and (isinstance(text, Beginning) or not isinstance(text, PartialText))
+
+
 def whole_text(db: sqlite3.Connection, text: str) -> str:
     return (text.read_all(db) or text) if isinstance(text, Beginning) else text
 

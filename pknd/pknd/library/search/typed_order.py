@@ -21,9 +21,9 @@ from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
 from pknd.library.search.exact_places import occurs, sought_as_typed
 from pknd.library.search.local import LocalHit
 from pknd.library.search.texts import TextOf
-from pknd.storage.store.index.index import IndexReader, languages
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.index.term_vectors import newest_with_hashes, passages_of, with_hashes, without_hashes
+from pknd.storage.store.index.term_vectors import passages_of, with_hashes, without_hashes
 from pknd.storage.store.records.lookup import Held
 
 _IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
@@ -111,7 +111,7 @@ class TypedOrder:
             return known if self._has_order else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
         if not terms:
-            return known.union(newest_with_hashes(db, hashes, ["", *languages(db)]))
+            return known.union(index.newest_with_hashes(hashes, ["", *index.languages()]))
         docs = index.with_all(terms)
         if found := known.intersection(docs):
             found -= without_hashes(db, [*found], [hashes])
@@ -133,12 +133,12 @@ class TypedOrder:
         if not (hashes := max(map(phrase_hashes, query.phrases), key=len, default=b"")):
             return []
         if all(stop_languages(term.word) for term in query.terms):
-            langs = ["", *languages(db)]
+            langs = ["", *index.languages()]
         else:
             # German stems have no accents. Only its stop words do.
             accented = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
-            langs = [lang for lang in languages(db) if primary(lang) in accented]
-        docs = set(newest_with_hashes(db, hashes, langs) if langs else ())
+            langs = [lang for lang in index.languages() if primary(lang) in accented]
+        docs = set(index.newest_with_hashes(hashes, langs) if langs else ())
         docs -= {hit.held.rowid for hit in hits}
         return ranked(query, scored=self._scored(db, index, query, docs)) if docs else []
 

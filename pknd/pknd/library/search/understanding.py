@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
+from itertools import chain
 from typing import NamedTuple
 
 from pkn_protocol.control.query import Suggestion
@@ -24,7 +25,7 @@ from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Words, name_of
-from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
+from pknd.storage.store.index.vocabulary import stems_of_words
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
 MOST_WORDS = 3
@@ -33,6 +34,8 @@ _MOST_STEMS = 6
 """Number of candidate stems examined for one correction, the likeliest first."""
 _MOST_DOCUMENTS = 6
 """Maximum number of a stem's documents, newest first, that are read to find how the word is spelt."""
+MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
+"""Bounds on a peer's query. Two hundred prefixes would take seconds."""
 _MOST_FILTERED = 200
 _MOST_CONTEXT = 8
 _TEXT_CHARS = 20_000
@@ -149,6 +152,8 @@ class Understood:
     corrected: tuple[Suggestion, ...] = ()
     wider: Query | None = None
     """The query with the compounds that have its words, if there are any."""
+    unknown: Collection[str] = ()
+    """The typed words that the index lacks."""
 
 
 def understand(
@@ -160,36 +165,42 @@ def understand(
     *,
     text_of: TextOf,
     as_typed: bool = False,
+    is_remote: bool = False,
+    suggests: bool = True,
     widen: Callable[[Query], Query | None] | None = None,
 ) -> Understood:
     """Parse a query that has no filters, and add prefix matches, compounds and spelling corrections.
 
-    The additions apply only locally. Peers get the query as it was typed.
+    A query `is_remote` if a peer sent it. `suggests` also seeks the spellings that are only offered.
 
     Raises:
         BadQuery: the query cannot be parsed.
     """
-    completions: list[str] = []
+    completions: dict[str, list[str]] = {}
 
+    @cache
     def complete(beginning: str) -> set[int]:
-        completions.extend(found := words_beginning_with(db, beginning))
-        return stems_of_words(found, langs)
+        if is_remote and (len(beginning) < MIN_PEER_PREFIX_CHARS or len(completions) >= MAX_PEER_PREFIXES):
+            return set()
+        completions[beginning] = index.completions(beginning)
+        return stems_of_words(completions[beginning], langs)
 
     query = parse_query(words, langs, complete)
-    query = joined(db, index, replace(query, other_words=tuple(completions)), langs)
+    query = joined(index, replace(query, other_words=tuple(chain(*completions.values()))), langs)
     index.look_up((*query.keys, name_of(title_key(words))))
     unknown = unknown_words(query, index)
     in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]
     if wider := widen(query) if widen else None:
         unknown = [word for word in unknown_words(wider, index) if word in unknown]
-    meant = suggestions(db, index, query, unknown, langs, wanted, text_of)
     # More unknown words are another language or subject, and no slips.
-    corrected = () if as_typed or len(unknown) > MOST_WORDS else _mistyped(query, meant)
+    corrects = not as_typed and len(unknown) <= MOST_WORDS
+    meant = suggestions(db, index, query, unknown, langs, wanted, text_of) if corrects or suggests else []
+    corrected = _mistyped(query, meant) if corrects else ()
     for one in corrected:
         more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
         query, wider = query.also_matching(*more), wider and wider.also_matching(*more)
-    return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected, wider)
+    return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected, wider, unknown)
 
 
 def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:

@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.query import MOST_TIMEOUT_MS
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.search.budget import MOST_NODES
+from pkn_protocol.search.budget import MAX_COLLEAGUE_NODES, MOST_NODES
 from pkn_protocol.search.fanout import MOST_PARTS
 from pknd.base import log
 from pknd.base.tasks import Tasks
@@ -68,9 +68,12 @@ class Round:
         self.asked: dict[Connection, asyncio.Task[None]] = {}
         self.answered: dict[Connection, AnswerPart] = {}
         """The last part of each whole answer."""
+        self.parts: list[tuple[Connection, AnswerPart]] = []
         self.awaited: set[Connection] = set()
         self._env, self._silences, self._patience_ms = env, silences, patience_ms
-        self._inbox = asyncio.Queue[tuple[Connection, AnswerPart | None]](MOST_PARTS * MOST_NODES)
+        self._inbox = asyncio.Queue[tuple[Connection, AnswerPart | None]](
+            MOST_PARTS * (MOST_NODES + MAX_COLLEAGUE_NODES)
+        )
 
     @property
     def is_complete(self) -> bool:
@@ -94,6 +97,8 @@ class Round:
         """Take the next part of any answer, or None for a peer that failed. Raises TimeoutError."""
         async with asyncio.timeout(seconds):
             connection, part = await self._inbox.get()
+        if part is not None:
+            self.parts.append((connection, part))
         if part is None or not part.more:
             self.awaited.discard(connection)
             if part is not None:

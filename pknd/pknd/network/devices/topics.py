@@ -24,7 +24,7 @@ from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.settings import CIRCLE_CHOICE
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -146,6 +146,14 @@ def _write_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -
     choose_circle(db, name, is_in=value == b"in")
 
 
+def _read_searches(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {team: b"on" if is_on else b"off" for team, is_on in ASKS_TEAM.members(db).items()}
+
+
+def _write_searches(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    ASKS_TEAM.of(name).put(db, value == b"on")
+
+
 def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return chosen_roots(db)
 
@@ -198,6 +206,12 @@ def _watch_value(watch: SavedWatch) -> bytes:
         "kind": watch.kind,
         "since": watch.since,
         "made": watch.made,
+        "audience": watch.audience,
+        "folder": watch.folder,
+        "from": watch.dated_from,
+        "until": watch.dated_until,
+        "sections": watch.sections or None,
+        "only_texts": watch.only_texts or None,
     }
     return encode({name: value for name, value in fields.items() if value is not None})
 
@@ -227,6 +241,12 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         f.optional_text("kind", _TEXT_BYTES),
         f.optional_integer("since", -_LATEST, _LATEST),
         f.integer("made", 0, _LATEST),
+        audience=f.optional_text("audience", _TEXT_BYTES),
+        folder=f.optional_text("folder", _TEXT_BYTES),
+        dated_from=f.optional_text("from", _TEXT_BYTES),
+        dated_until=f.optional_text("until", _TEXT_BYTES),
+        sections=f.take("sections") is True,
+        only_texts=f.take("only_texts") is True,
     )
     if _watch_name(watch) != name:
         raise ValueError("a question with unknown fields")
@@ -315,6 +335,7 @@ TOPICS: Mapping[str, Topic] = {
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
     "chosen": Topic(_read_chosen, _write_chosen),
     "circle": Topic(_read_choices, _write_choice),
+    "searches": Topic(_read_searches, _write_searches),
     "continued": Topic(_read_roots, _write_root, can_unset=True),
     "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),

@@ -37,7 +37,7 @@ from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.social.circle_members import noted_circles
-from pknd.storage.store.social.circles import choose_circle
+from pknd.storage.store.social.circles import opt_into_circle
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
     note_circle,
@@ -204,7 +204,7 @@ async def take_seat(
         if circle is None or me not in circle.people or (host and host not in circle.removers):
             return None
         admin = host or min(circle.added_by(me))
-        choose_circle(db, audience, is_in=True)
+        opt_into_circle(db, audience)
         note_circle(db, saved.number, audience)
         note_joined(db, saved.number, admin, "", env.now())
         return admin

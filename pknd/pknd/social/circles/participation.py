@@ -6,10 +6,11 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.channel.messages import JoinState, Seat
-from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.circles import Circle, CircleRequest, SearchesRequest
 from pkn_protocol.control.errors import Candidate
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles import continuations
 from pknd.social.circles.arguments import found_people
@@ -25,7 +26,8 @@ from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.audiences import circles_called, find_circle, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.settings import ASKS_TEAM
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle, opt_into_circle
 from pknd.storage.store.social.teams import known_circle, known_circles
 
 _ROSTER_SECONDS = 5.0
@@ -122,7 +124,7 @@ class Participation(CircleCommands):
             return with_warnings(await self.present(await store.read(lambda db: stored(db, team))), said)
         circle = await store.read(lambda db: _circle_to_join(db, view, ref))
         had_left = (await store.read(choices_of_circles)).get(circle.id) is False
-        await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
+        await store.write(lambda db: opt_into_circle(db, circle.id))
         await self._people.circles_changed(())
         joined = await self.present(circle)
         if view.me in circle.admins and not had_left:
@@ -140,6 +142,15 @@ class Participation(CircleCommands):
             return with_warnings(joined, doubt) if had_left and circle.admins != {view.me} else joined
         told = "your request has reached an admin; " if state is JoinState.UNKNOWN else ""
         raise conflict(f"you cannot come back to {circle.name} by yourself", f"{told}{admin} must add you")
+
+    async def set_searches(self, ref: str, request: SearchesRequest) -> Circle:
+        """Choose whether the user's queries go to a team's members."""
+        circle = find_circle(self._people.view, ref)
+        if followed_team(circle):
+            raise conflict(f"{circle.name} is a section, and follows its team", "name the team instead")
+        await self._env.store.write(lambda db: ASKS_TEAM.of(circle.id).put(db, request.on))
+        await self._people.circles_changed(())
+        return await self.present(circle)
 
     async def _follow(self, rival: AnyCircle, *, yes: bool) -> Circle:
         view = self._people.view

@@ -31,7 +31,7 @@ from pknd.social.circles.sections import repeat_removal
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circles import choose_circle, rostered_circles
+from pknd.storage.store.social.circles import choose_circle, opt_into_circle, rostered_circles
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.people import holder_of_petname
@@ -62,7 +62,7 @@ class NamedCircles(SectionCommands, Participation):
                 raise conflict(f"{name!r} is the name of a team that you founded", "choose another name")
             # One of this name may have been deleted: its earlier epochs are not for the new members.
             number = next_number(rostered_circles(db).get(audience))
-            choose_circle(db, audience, is_in=True)
+            opt_into_circle(db, audience)
             members = dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number)
             return write_roster(db, self._env, name, members, begin=True, start=number)
 

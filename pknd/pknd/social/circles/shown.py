@@ -61,6 +61,7 @@ def shown_circle(
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
         mailbox=(team.mailbox or None) if team else None,
+        searches=view.asked_teams.get(outer or circle.id, False),
         due=by_name(due),
         waiting=waiting_words(view, circle, due) if due else None,
         older=by_name(lacking(db, circle.people, Ability.ROLES)),

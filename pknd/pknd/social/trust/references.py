@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from collections.abc import Mapping
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -54,11 +55,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             )
     if (member := find_member(view, text)) is not None:
         return member
-    # Tables show a claimed name behind a tilde, and people type first names.
-    wanted = text.removeprefix("~").casefold()
-    names = {author: name.casefold() for author, name in view.names.items()}
-    claimed = [author for author, name in names.items() if name == wanted]
-    if claimed := claimed or [author for author, name in names.items() if wanted in name.split()]:
+    if claimed := _claiming(view.names, text):
         key = short_key(claimed[0]) if len(claimed) == 1 else "KEY"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,
@@ -77,6 +74,35 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
         f"no person matches {typed!r}",
         NextStep(Step.LIST_PEOPLE),
     )
+
+
+def find_author(
+    db: sqlite3.Connection, view: PeopleView, typed: str, names: Mapping[AuthorId, str]
+) -> AuthorId:
+    """Resolve a person for a filter. That grants nothing, so a claimed name counts, also one of `names`."""
+    try:
+        return find_person(db, view, typed)
+    except DomainError as error:
+        names = {**names, **view.names}
+        start = typed.removeprefix("did:key:").removeprefix(_BEGINNING)
+        by_key = [
+            author for author in names if len(start) >= _LEAST_CHARS and _begins(did_key(author), start)
+        ]
+        found = by_key or _claiming(names, typed.strip(" “”").removesuffix(" (claimed)"))
+        if error.code is ErrorCode.AMBIGUOUS or not found:
+            raise
+        if len(found) == 1:
+            return found[0]
+        candidates = tuple(Candidate(short_key(author), names[author]) for author in found[:10])
+        message = f"{len(found)} people call themselves {typed!r}"
+        raise DomainError(ErrorCode.AMBIGUOUS, message, "type the person's key", candidates) from error
+
+
+def _claiming(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
+    # Tables show a claimed name behind a tilde, and people type first names.
+    wanted = typed.removeprefix("~").casefold()
+    whole = [author for author, name in names.items() if name.casefold() == wanted]
+    return whole or [author for author, name in names.items() if wanted in name.casefold().split()]
 
 
 def begins_a_key(db: sqlite3.Connection, name: str, me: AuthorId) -> bool:

@@ -12,7 +12,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin, picked_since
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
@@ -21,6 +21,7 @@ from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.settings import ASKS_TEAM
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles, noted_people
 from pknd.storage.store.social.circles import choices_of_circles
@@ -72,6 +73,8 @@ class PeopleView:
     """The circles that the user took part in, and has left or was removed from."""
     met_in: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
     """For each person who was in some of these with the user, their names."""
+    asked_teams: Mapping[str, bool] = field(default_factory=dict)
+    """Whether the user's queries go to a team. A team is absent until the user has decided."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -184,6 +187,21 @@ class PeopleView:
         return frozenset(people - self.distances.keys() - self.blocked)
 
     @cached_property
+    def steps(self) -> Mapping[AuthorId, int]:
+        """The distances that search goes by: a colleague is one step away."""
+        return {**self.distances, **{person: 1 for people in self.colleagues.values() for person in people}}
+
+    @cached_property
+    def asked_colleagues(self) -> frozenset[AuthorId]:
+        """The colleagues who get the user's queries. Readers are often guests, and get none."""
+        teams = (
+            team
+            for team in self.circles.values()
+            if self.asked_teams.get(team.id) and not followed_team(team)
+        )
+        return frozenset[AuthorId]().union(*(self.members(team.id) - readers_of(team) for team in teams))
+
+    @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
         """Everyone whose machines this daemon connects to, and whose records it stores."""
         return self.near | self.companions
@@ -234,6 +252,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
         teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),
         due=due,
         left=left,
+        asked_teams=ASKS_TEAM.members(db),
         met_in=_met_in(db, me, left.values()),
         picked=frozenset[AuthorId]().union(
             *(picked_since(one, me, now - _TELLING_MS) for one in mine.values())

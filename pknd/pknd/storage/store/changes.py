@@ -12,7 +12,7 @@ from weakref import WeakSet
 from pkn_protocol.caches import forget_words
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
-from pknd.storage.store.settings import CIRCLE_CHOICE, DEVICE_NAME, FORGOTTEN, OWNER_SQL, WATCHED
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, DEVICE_NAME, FORGOTTEN, OWNER_SQL, WATCHED
 
 
 class Topic(IntEnum):
@@ -118,7 +118,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "INSERT ON device_retraction",
         *(
             f"INSERT ON setting WHEN new.key GLOB '{family}*'"
-            for family in (CIRCLE_CHOICE.key, DEVICE_NAME.key, FORGOTTEN.key, WATCHED.key)
+            for family in (ASKS_TEAM.key, CIRCLE_CHOICE.key, DEVICE_NAME.key, FORGOTTEN.key, WATCHED.key)
         ),
         f"DELETE ON setting WHEN old.key GLOB '{WATCHED.key}*'",
         f"INSERT ON peer WHEN {_IS_NEAR}",

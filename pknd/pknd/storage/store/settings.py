@@ -92,6 +92,7 @@ SPARE_AT_CUT = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes wh
 
 # Circles
 CIRCLE_CHOICE = Setting("circle:", _flag(b"in"))  # by circle: whether the user wants to be in it
+ASKS_TEAM = Setting("searches:", _flag(b"1"))  # by team: whether the user's queries go to its members
 CONTINUED = Setting("continued:", BYTES)  # by circle: the root that the user follows
 ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered the offer to continue
 COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 
 from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -20,6 +20,7 @@ from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import note_saved
 from pknd.library.items import Items
+from pknd.library.search.second_try import final_result
 from pknd.library.search.service import Queries
 from pknd.library.versions.unshown import unshown_in
 from pknd.social.trust.audiences import audience_label, find_audience, widens
@@ -153,9 +154,12 @@ class FeedWriter:
             # The user must be able to foresee what a feed gives out.
             words_only=True,
         )
-        found: list[ItemSummary] = []
-        async for update in self._queries.query(request):
-            found = list(update.result.hits)
+        if saved is not None:
+            circle = saved.audience and audience_label(self._people.view, saved.audience)
+            request = replace(request, circle=circle, sections=saved.sections, folder=saved.folder)
+            request = replace(request, dated_from=saved.dated_from, dated_until=saved.dated_until)
+        hits = (await final_result(self._queries.query(request))).hits
+        found = [hit for hit in hits if hit.kind in TEXT_KINDS or not (saved and saved.only_texts)]
         return [
             one for one in found if others or (one.begun_by.own if one.begun_by else one.trust is Trust.SELF)
         ]

@@ -22,7 +22,9 @@ from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
 from pknd.library.reading.summaries import Holders
 from pknd.library.search.discovering import Discovering
+from pknd.library.search.matcher import Matchers
 from pknd.library.search.meaning.service import Meaning
+from pknd.library.search.recent_hits import RecentHits
 from pknd.social.people.founding_records import founding_records
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
@@ -56,9 +58,11 @@ class Reader:
             return Holders("", {})
 
         meaning = Meaning(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
-        discovering = Discovering(self.env, config, self, holders, meaning)
-        self.gatherer = Gatherer(self.env, config, self, holders, discovering.may_know)
-        self.news = NewsFeed(self.env, config, self, self.gatherer, holders)
+        discovering = Discovering(
+            self.env, config, self, holders, meaning, RecentHits(), matchers := Matchers()
+        )
+        self.gatherer = Gatherer(self.env, self, holders, discovering.may_know, matchers)
+        self.news = NewsFeed(self.env, self, self.gatherer, holders)
         self._running = None
 
     def look(self) -> None:

@@ -12,12 +12,13 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.search.comments import MOST_BROUGHT_UP
 from pkn_protocol.search.query import parse_query
 from pknd.library.search.comments import with_commented
-from pknd.library.search.local import local_query, search, statistics_of
+from pknd.library.search.local import local_query, statistics_of
 from pknd.library.search.reading import put_comments, unread_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
+from tests.support.answering import answered
 from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 
@@ -87,9 +88,7 @@ def test_peers_and_figures_know_nothing_of_comments(
     before = statistics_of(db, query)
     comment(db, bruno, question, "Turbulence and dimples")
     assert statistics_of(db, query) == before
-    asked = parse_query("turbulence", {"en"})
-    answer = search(db, asked, statistics_of(db, asked), Filter(now=NOW), limit=10, text_of=lambda *_: None)
-    assert answer == []
+    assert answered(db, "turbulence") == []
 
 
 def test_a_comment_that_went_is_not_found_even_where_its_row_is_used_again(

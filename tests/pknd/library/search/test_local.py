@@ -17,12 +17,13 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search.item_passages import passage_of
-from pknd.library.search.local import LocalHit, local_query, search, statistics_of, told_statistics
+from pknd.library.search.local import LocalHit, local_query, statistics_of, told_statistics
 from pknd.library.search.texts import PartialText
 from pknd.storage.store.index.index import IndexReader, collection, languages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.social.people import set_opinion
+from tests.support.answering import answered
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person
 
@@ -214,19 +215,9 @@ def test_a_peer_gets_the_best_by_text_of_what_it_may_see(
 ) -> None:
     ingest(db, anna.note("Wing"), now=NOW)
     ingest(db, bruno.note("Wing of a swift"), now=NOW)
-    query = parse_query("wing", {"en"})
-    statistics = replace(statistics_of(db, query), documents=1000)
 
     def ask(author: bytes | None) -> list[str]:
-        hits = search(
-            db,
-            query,
-            statistics,
-            Filter(now=NOW),
-            limit=10,
-            text_of=texts({}),
-            admit=None if author is None else lambda held: held.record.author == author,
-        )
+        hits = answered(db, "wing", may_read=lambda group: author in (None, group.author))
         assert [hit.text_score for hit in hits] == [hit.rank.score for hit in hits]
         return titles(hits)
 
@@ -244,18 +235,16 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     def both(withheld: dict[int, Cid]) -> tuple[list[LocalHit], list[str]]:
         asked = db, query, statistics, Filter(now=NOW)
         own = local_query(*asked, limit=10, text_of=texts({}), distances={}, withheld=withheld)
-        return own, titles(search(*asked, limit=10, text_of=texts({}), withheld=withheld))
+        return own, titles(answered(db, "wings", withheld=withheld))
 
-    before, answered = both({})
-    assert titles(before) == answered == ["Wing", "Wing of a swift in flight"]
-    after, answered = both({vain: lie.id})
-    assert answered == titles(after)
+    before, answer = both({})
+    assert titles(before) == answer == ["Wing", "Wing of a swift in flight"]
+    after, answer = both({vain: lie.id})
+    assert answer == titles(after)
     factors = {hit.held.rowid: hit.rank.explained()["claim"] for hit in after}
     assert factors[vain] == 0.5 and set(factors.values()) == {0.5, 1.0}
     # Of two the better is answered, as if the other had half its score.
-    [one] = search(
-        db, query, statistics, Filter(now=NOW), limit=1, text_of=texts({}), withheld={vain: lie.id}
-    )
+    [one] = answered(db, "wings", limit=1, withheld={vain: lie.id})
     assert titles([one]) == ["Wing of a swift in flight"]
     # The row may be another's by now.
     assert both({vain: SOME_CID})[0] == before

@@ -52,7 +52,7 @@ async def test_while_many_answers_are_scored_others_are_served(env: Environment)
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
     state = Findings(query, figures, None, Filter(now=NOW), Understood(query))
     found = answers()
-    scoring = asyncio.create_task(incoming.scored(state, found))
+    scoring = asyncio.create_task(incoming.scored(state, found, found[0].record.author))
     began = turn = time.perf_counter()
     longest = 0.0
     while not scoring.done():

@@ -98,4 +98,4 @@ async def test_an_offline_friend_is_named_and_the_result_is_complete(chain, tmp_
     async with (dora := Inside("Dora", tmp_path)).running():
         await chain.anna.daemon.social.people.trust(key(dora), petname="Dora")
     result = await chain.ask()
-    assert (result.complete, result.gaps()) == (True, ["Dora is offline"])
+    assert (result.complete, result.gaps()) == (True, ["Dora was not reached"])

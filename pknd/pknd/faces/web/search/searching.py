@@ -8,13 +8,14 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from urllib.parse import urlencode
+from urllib.parse import parse_qsl, urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control.circles import SearchesRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.discovering import WhoRequest
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import (
@@ -59,6 +60,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/search", _search),
         web.post("/searches", _save),
         web.post("/searches/{name}/remove", _forget),
+        web.post("/circles/searches", _switch),
         web.get("/tags", _tags),
         web.get("/who", _who),
     ]
@@ -90,6 +92,17 @@ class _Wanted:
         times = (self.since, self.dated_from, self.dated_until)
         return any((self.by, self.tag, self.kind, *times, self.team, self.folder, self.unanswered))
 
+    @property
+    def tags(self) -> tuple[str, ...]:
+        return () if self.tag is None else (self.tag,)
+
+    @property
+    def one_kind(self) -> Kind | None:
+        return None if self.kind in (None, _TEXT) else Kind(self.kind)
+
+    def since_ms(self, now: int) -> int | None:
+        return None if self.since is None else now - _SINCE[self.since] * _DAY_MS
+
     def address(self, **changes: str | None) -> str:
         """The address of the same search with something changed; None leaves a part out."""
         now = {
@@ -116,8 +129,7 @@ class _Wanted:
         return self.address(q=typed.sub(lambda _: meant.instead, self.words))
 
 
-_TEXT, _TEXT_KINDS = "text", (Kind.PAGE, Kind.NOTE)
-"""A reader sees no difference between a team's pages and its notes, so one filter has both."""
+_TEXT = "text"
 _SINCE = {"week": 7, "month": 31, "year": 366}
 
 
@@ -149,21 +161,22 @@ async def _search(request: web.Request) -> web.StreamResponse:
     if link := ITEM_LINK.fullmatch(wanted.words.strip("<>")):
         address = f"/items/{without_address(link[0])}{link[3] or ''}"
         return face.render(request, "pasted_link.html", address=address) if is_live else go_to(address)
-    now = face.now()
-    since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
+    kind, since = wanted.one_kind, wanted.since_ms(face.now())
     near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
     result, listed, has_more = None, None, False
-    kind = None if wanted.kind in (None, _TEXT) else Kind(wanted.kind)
     scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
-    peers = {} if is_live or not wanted.words else face.library.queries.peers(scope)
+    is_local = is_live or not wanted.words
+    asking = (
+        () if is_local else face.library.queries.recipients(scope, wanted.team).likely_names(wanted.words)
+    )
     wait_ms = min(1000 * number(request.query, "wait"), MOST_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
     is_browser = IN_PLACE in request.headers or "text/html" in request.headers.get("Accept", "")
-    is_asking = bool(peers) and is_browser and "wait" not in request.query
+    is_asking = bool(asking) and is_browser and "wait" not in request.query
     if wanted.words:
         ask = QueryRequest(
             wanted.words,
-            tags=() if wanted.tag is None else (wanted.tag,),
+            tags=wanted.tags,
             author=wanted.by,
             kind=kind,
             since=since,
@@ -185,10 +198,9 @@ async def _search(request: web.Request) -> web.StreamResponse:
             result, has_more = await _with_few_pictures(search, ask, result)
         has_more = has_more or len(result.hits) == wanted.limit
     else:
-        tags = () if wanted.tag is None else (wanted.tag,)
         listed = await face.library.items.listed(
             ListFilter(
-                tags=tags,
+                tags=wanted.tags,
                 author=wanted.by,
                 kind=kind,
                 since=since,
@@ -206,12 +218,8 @@ async def _search(request: web.Request) -> web.StreamResponse:
     found: Sequence[ItemSummary] = (
         result.hits if result is not None else () if listed is None else listed.items
     )
-    found = [one for one in found if wanted.kind != _TEXT or one.kind in _TEXT_KINDS]
+    found = [one for one in found if wanted.kind != _TEXT or one.kind in TEXT_KINDS]
     found = _without_episode_files(found)
-    asked = sorted(
-        {face.social.people.view.called(one.peer.author) for one in peers.values()}
-        - set(result.unasked if result else ())
-    )
     places = {(one.audience, one.folder) for one in result.hits} if result else set()
     return face.render(
         request,
@@ -226,7 +234,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         places=await face.library.collections.folder_labels(places),
         folders=[] if is_live else await _folders(face, wanted),
         near=near,
-        asked=asked,
+        asking=asking,
         is_asking=is_asking,
         longer=2 * wait_ms // 1000,
         waiting=lambda how: str(request.rel_url.update_query(wait=how)),
@@ -239,9 +247,53 @@ async def _search(request: web.Request) -> web.StreamResponse:
 async def _save(request: web.Request) -> web.StreamResponse:
     """Keep a search: what comes and matches is news from then on."""
     face = request.app[FACE]
-    words = " ".join(field(await face.form(request), "q").split())
-    await face.library.news.save(words[:WATCH_NAME_CHARS], WatchRequest(words))
+    fields = await face.form(request)
+    wanted = _wanted({**dict(parse_qsl(field(fields, "search"))), "q": " ".join(field(fields, "q").split())})
+    watch = WatchRequest(
+        wanted.words,
+        wanted.tags,
+        wanted.by,
+        wanted.one_kind,
+        wanted.since_ms(face.now()),
+        wanted.team,
+        wanted.folder,
+        wanted.dated_from,
+        wanted.dated_until,
+        only_texts=wanted.kind == _TEXT,
+        sections=True,
+    )
+    # The same words may be saved with other filters.
+    near = await face.speakers()
+    by = near.called(person) if (person := near[wanted.by or ""]) else wanted.by
+    folder = (wanted.folder or "").rpartition("/")[2]
+    filters = filter(
+        None,
+        (
+            wanted.team,
+            folder,
+            by,
+            wanted.tag,
+            wanted.kind,
+            wanted.since,
+            wanted.dated_from,
+            wanted.dated_until,
+        ),
+    )
+    suffix = "".join(f", {part}" for part in filters)[: WATCH_NAME_CHARS // 2]
+    await face.library.news.save(wanted.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
     return go_to("/watched#searches")
+
+
+async def _switch(request: web.Request) -> web.StreamResponse:
+    """Choose whether searches go to a team, from its people or from the offer beside a result."""
+    face = request.app[FACE]
+    fields = await face.form(request)
+    team = await face.social.circles.set_searches(
+        field(fields, "name"), SearchesRequest(field(fields, "on") == "yes")
+    )
+    if search := field(fields, "search"):
+        return go_to(_wanted(dict(parse_qsl(search))).address())
+    return go_to(f"/circle/people?{urlencode({'name': team.name})}#searches")
 
 
 async def _forget(request: web.Request) -> web.StreamResponse:
@@ -276,10 +328,11 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
 
 
 async def _texts(search: _Search, ask: QueryRequest) -> QueryResult:
-    results = await asyncio.gather(*(search(replace(ask, kind=kind)) for kind in _TEXT_KINDS))
+    results = await asyncio.gather(*(search(replace(ask, kind=kind)) for kind in TEXT_KINDS))
     best = max(results, key=lambda one: (bool(one.hits), not one.corrected))
     hits = [hit for one in results if one.corrected == best.corrected for hit in one.hits]
-    return replace(best, hits=tuple(sorted(hits, key=lambda hit: -hit.score)[: ask.limit]))
+    asked = tuple(sorted({name for result in results for name in result.asked}))
+    return replace(best, asked=asked, hits=tuple(sorted(hits, key=lambda hit: -hit.score)[: ask.limit]))
 
 
 async def _with_few_pictures(

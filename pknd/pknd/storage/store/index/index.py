@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TypeAlias
 
 import numpy as np
@@ -232,11 +232,6 @@ def is_mostly_english(db: sqlite3.Connection) -> bool:
     return bool(10 * others <= sum(length for _, length in rows))
 
 
-def query_languages(db: sqlite3.Connection, default: str) -> set[str]:
-    """Return the languages for analysing a query, including the default for untagged texts."""
-    return {*languages(db), default}
-
-
 class IndexReader:
     """One query's cached view of an index snapshot."""
 
@@ -265,6 +260,26 @@ class IndexReader:
     def read(self) -> int:
         """Number of postings read from runs so far."""
         return sum(one.read for one in self._known.values())
+
+    def totals(self, *, public_only: bool = False) -> Totals:
+        return collection(self._db, public_only=public_only)
+
+    def languages(self) -> set[str]:
+        return languages(self._db)
+
+    def newest_with_hashes(self, hashes: bytes, langs: Sequence[str]) -> list[int]:
+        return term_vectors.newest_with_hashes(self._db, hashes, langs)
+
+    def completions(self, beginning: str) -> list[str]:
+        return vocabulary.words_beginning_with(self._db, beginning)
+
+    def own_words(self) -> str | None:
+        """Return the words of a small view, each between line feeds. Others use the whole vocabulary."""
+        return None
+
+    def present(self, words: Sequence[str]) -> Iterator[str]:
+        """Pick those words of the vocabulary that this view has."""
+        return iter(words)
 
     def has_comments(self) -> bool:
         return self._db.execute("SELECT 1 FROM record WHERE kind = 'comment' LIMIT 1").fetchone() is not None

@@ -58,19 +58,19 @@ class PostingList:
 
     def postings(self) -> Iterator[tuple[Words, Codes]]:
         """Yield all entries and length codes."""
-        for entries, codes in self._postings():
+        for entries, codes in self.parts():
             end = comments_begin(entries)
             yield entries[:end], codes[:end]
 
     def comments(self) -> Iterator[tuple[Words, Codes]]:
         """Yield the comment postings under this key."""
-        for entries, codes in self._postings():
+        for entries, codes in self.parts():
             begin, end = comments_begin(entries), names_begin(entries)
             yield entries[begin:end], codes[begin:end]
 
     def names(self) -> Iterator[tuple[Words, Codes]]:
         """Yield the name postings under this key."""
-        for entries, codes in self._postings():
+        for entries, codes in self.parts():
             begin = names_begin(entries)
             yield entries[begin:], codes[begin:]
 
@@ -82,7 +82,8 @@ class PostingList:
             entries = self._entries(place)
             yield entries[: comments_begin(entries)]
 
-    def _postings(self) -> Iterator[tuple[Words, Codes]]:
+    def parts(self) -> Iterator[tuple[Words, Codes]]:
+        """Yield the entries and length codes of all kinds."""
         yield from self.recent
         for place in self.places:
             self.read += place.end - place.start

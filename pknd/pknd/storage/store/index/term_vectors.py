@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from dataclasses import replace
 
@@ -79,8 +79,10 @@ def with_hashes(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> l
     return [doc for doc, words in db.execute(_WORDS, (json.dumps(docs),)) if hashes in words]
 
 
-def newest_with_hashes(db: sqlite3.Connection, hashes: bytes, langs: Sequence[str]) -> list[int]:
-    """Go through the newest texts in some languages for word hashes in a row."""
+def newest_with_hashes(
+    db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], counts: Callable[[int], bool] = bool
+) -> list[int]:
+    """Go through the newest texts in some languages for word hashes in a row. `counts` picks documents."""
     statement = (
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
         " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
@@ -88,6 +90,8 @@ def newest_with_hashes(db: sqlite3.Connection, hashes: bytes, langs: Sequence[st
     found, left = list[int](), _MOST_SCANNED_BYTES
     with closing(db.execute(statement, (json.dumps(langs),))) as rows:
         while left > 0 and len(found) < _MOST_FOUND and (row := rows.fetchone()):
+            if not counts(row[0]):
+                continue
             left -= len(row[1])
             if hashes in row[1]:
                 found.append(row[0])

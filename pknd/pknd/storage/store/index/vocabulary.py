@@ -9,12 +9,13 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import closing
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.vocabulary import listed_form, listed_words
+from pknd.storage.store.index.postings import Words
 from pknd.storage.store.rows import insert_rows
 
 MOST_WORDS = 200
@@ -25,6 +26,7 @@ _FEW_UNCOUNTED = 100
 """Scanning so many lists costs less than writing all over the table after each new note."""
 _COUNTED_CHARS = 200_000
 """Of lists in one step."""
+_LISTS_AT_ONCE = 64
 _UNCOUNTED = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
@@ -66,6 +68,29 @@ def has_letters(db: sqlite3.Connection, doc: int, parts: Iterable[str]) -> bool:
     return row is not None and any(map(row[0].__contains__, map(str.encode, parts)))
 
 
+def has_word(db: sqlite3.Connection, docs: Words, word: str) -> bool:
+    """Tell whether the list of any of some documents has a word."""
+    query = (
+        "SELECT 1 FROM json_each(?) CROSS JOIN document_words ON doc = value"
+        " WHERE instr(words || x'0a', x'0a' || ? || x'0a') LIMIT 1"
+    )
+    parts = (docs[start : start + _LISTS_AT_ONCE].tolist() for start in range(0, len(docs), _LISTS_AT_ONCE))
+    return any(db.execute(query, (json.dumps(part), word)).fetchone() for part in parts)
+
+
+def words_of(db: sqlite3.Connection, docs: Sequence[int]) -> str:
+    """Join the lists of some documents. Each word stands between line feeds."""
+    query = "SELECT group_concat(words, '') FROM json_each(?) CROSS JOIN document_words ON doc = value"
+    return f"{db.execute(query, (json.dumps(docs),)).fetchone()[0] or ''}\n"
+
+
+def completions_in(words: str, beginning: str) -> list[str]:
+    """List the most frequent words with a prefix among `words_of`."""
+    sought = listed_form(beginning)
+    found = sorted(sought + rest.partition("\n")[0] for rest in words.split(f"\n{sought}")[1:])
+    return [word for word, _ in Counter(found).most_common(MOST_WORDS)]
+
+
 def long_words(db: sqlite3.Connection, least_chars: int) -> str:
     """Return all words of some length, each between line feeds."""
     [counted] = db.execute(
@@ -77,21 +102,16 @@ def long_words(db: sqlite3.Connection, least_chars: int) -> str:
     return "\n".join(("", counted or "", *(word for word in others if len(word) >= least_chars), ""))
 
 
-def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collection[str]) -> set[int]:
-    """Return the stems of the words with a prefix, in the given languages."""
-    return stems_of_words(words_beginning_with(db, beginning), langs)
-
-
 def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
     return {stem for word in words for stem in word_stems(word, langs)}
 
 
-def words_beginning_with(db: sqlite3.Connection, beginning: str) -> list[str]:
+def words_beginning_with(db: sqlite3.Connection, beginning: str, most: int | None = MOST_WORDS) -> list[str]:
     """List the words with a prefix that most documents have."""
     sought = listed_form(beginning)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
-        (sought, f"{sought}\U0010ffff", MOST_WORDS),
+        (sought, f"{sought}\U0010ffff", most or -1),
     )
     counts = Counter(dict(counted.fetchall()))
     # Python finds bytes several times as fast as SQLite's GLOB.
@@ -102,7 +122,7 @@ def words_beginning_with(db: sqlite3.Connection, beginning: str) -> list[str]:
             counts.update(
                 sought + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
             )
-    return [word for word, _ in counts.most_common(MOST_WORDS)]
+    return [word for word, _ in counts.most_common(most)]
 
 
 def _listed(record: Record, words: str) -> str:

@@ -49,13 +49,15 @@ class Came:
     derived: bool = False
     mentions: bool = False
     is_join: bool = False
+    is_text: bool = False
+    """The record came earlier, and the index has now read its words."""
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
         f"SELECT seq, record, author, kind, item, time, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
-        " is_derived, has_mentions, is_join FROM arrival"
+        " is_derived, has_mentions, is_join, is_text FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )

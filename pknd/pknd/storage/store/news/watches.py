@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import sqlite3
+from dataclasses import asdict, fields, replace
+from typing import Any
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
@@ -27,9 +29,16 @@ class SavedWatch:
     made: int = 0
     after: int = 0
     number: int = 0
+    audience: str | None = None
+    folder: str | None = None
+    dated_from: str | None = None
+    dated_until: str | None = None
+    sections: bool = False
+    only_texts: bool = False
 
 
-_COLUMNS = "name, query, tags, author, kind, since, made, after, number"
+_NAMES = [column.name for column in fields(SavedWatch)]
+_COLUMNS = ", ".join(_NAMES)
 
 
 def saved_watches(db: sqlite3.Connection) -> list[SavedWatch]:
@@ -44,20 +53,8 @@ def find_watch(db: sqlite3.Connection, name: str) -> SavedWatch | None:
 
 def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
     """Save a question for future arrivals, under an unused name."""
-    db.execute(
-        "INSERT INTO watch (name, query, tags, author, kind, since, made, after)"
-        " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
-        (
-            watch.name,
-            watch.query,
-            json.dumps(watch.tags),
-            watch.author,
-            watch.kind,
-            watch.since,
-            watch.made,
-            last_arrival(db),
-        ),
-    )
+    values = asdict(watch) | {"tags": json.dumps(watch.tags), "after": last_arrival(db), "number": None}
+    db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_NAMES)})", values)  # noqa: S608
 
 
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
@@ -71,7 +68,11 @@ def remove_watch(db: sqlite3.Connection, name: str) -> None:
     )
 
 
-def _watch(row: tuple[str, str, str, bytes | None, str | None, int | None, int, int, int]) -> SavedWatch:
-    name, query, tags, author, kind, since, made, after, number = row
-    who = None if author is None else AuthorId(author)
-    return SavedWatch(name, query, tuple(json.loads(tags)), who, kind, since, made, after, number)
+def _watch(row: tuple[Any, ...]) -> SavedWatch:
+    found = SavedWatch(*row)
+    return replace(
+        found,
+        tags=tuple(json.loads(row[2])),
+        sections=bool(found.sections),
+        only_texts=bool(found.only_texts),
+    )

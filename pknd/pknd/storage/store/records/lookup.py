@@ -53,7 +53,8 @@ _SHARED = (
 _ITS_COPY = f"SELECT 1 FROM {COPIES} AND supplied.item = record.item AND supplied.author = record.author"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
-_INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND supplier IN near))"
+_BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
+_INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND {_BY_NEIGHBOUR}))"
 """SQL for a stranger's items that a known person has supplied or shared."""
 
 

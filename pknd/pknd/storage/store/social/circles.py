@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import decoded
-from pknd.storage.store.settings import CIRCLE_CHOICE
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE
 
 
 @value_class
@@ -111,6 +111,13 @@ def _read_rosters(db: sqlite3.Connection) -> _Rosters:
 def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
     """Map others' circles to whether the user joined or left."""
     return CIRCLE_CHOICE.members(db)
+
+
+def opt_into_circle(db: sqlite3.Connection, circle: str) -> None:
+    """Note that the user has started or joined a team. Their queries go there, unless they once said no."""
+    choose_circle(db, circle, is_in=True)
+    if not ASKS_TEAM.of(circle).exists(db):
+        ASKS_TEAM.of(circle).put(db, True)
 
 
 def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:

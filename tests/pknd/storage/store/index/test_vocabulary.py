@@ -14,7 +14,7 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import NewDocument, add_documents, is_tidy, remove_document, tidy_some
-from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
 from tests.support.people import Person
 
 ANNA = Person("anna")
@@ -24,6 +24,10 @@ ANNA = Person("anna")
 def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
     with closing(open_database(tmp_path / "pkn.db")) as opened:
         yield opened
+
+
+def stems_beginning_with(db, beginning, langs):
+    return stems_of_words(words_beginning_with(db, beginning), langs)
 
 
 def add(db: sqlite3.Connection, doc: int, title: str, text: str | None, *tags: str) -> None:

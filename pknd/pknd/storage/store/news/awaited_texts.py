@@ -1,0 +1,38 @@
+"""Items that saved searches have seen without all their words. Triggers queue them again with these."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Sequence
+from typing import NamedTuple
+
+
+class Awaited(NamedTuple):
+    """The number of an item's first arrival, and those of the saved searches that it has matched."""
+
+    seq: int
+    watches: Sequence[int] = ()
+
+
+def awaited_text(db: sqlite3.Connection, rowid: int) -> Awaited | None:
+    row = db.execute("SELECT seq, watches FROM awaited_text WHERE record = ?", (rowid,)).fetchone()
+    return None if row is None else Awaited(row[0], json.loads(row[1]))
+
+
+def note_matches(db: sqlite3.Connection, arrival: int, state: Awaited, *, is_final: bool) -> None:
+    """Keep what a queued arrival matches, and withdraw the matches that its text has refuted."""
+    row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival,)).fetchone()
+    if row is None:
+        return
+    watches = json.dumps(state.watches)
+    refuted = "DELETE FROM watch_match WHERE record = ? AND watch NOT IN (SELECT value FROM json_each(?))"
+    if db.execute(refuted, (*row, watches)).rowcount:
+        db.execute("INSERT INTO news_change (item) SELECT about FROM news WHERE record = ?", row)
+    if is_final:
+        db.execute("DELETE FROM awaited_text WHERE record = ?", row)
+    else:
+        db.execute(
+            "INSERT INTO awaited_text VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET watches = excluded.watches",
+            (*row, state.seq, watches),
+        )

@@ -1,0 +1,152 @@
+"""Arne and Chris have only joined Carla's team. Bea is Carla's friend, and Dora is Bea's."""
+
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.chromium import Visit, chromium  # noqa: F401
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
+from tests.support.released import ReleasedNode
+
+slow = pytest.mark.slow
+NOTE = "# Printer\n\nIt says that the tray is out of paper.\n"
+PHRASE = '"the tray is out of paper"'
+
+
+def befriend(person, other):
+    trust_each_other(person, other)
+    person.connect(other)
+
+
+def search(person, *words):
+    settle()
+    return person.pkn("query", *words, "--timeout", "30")
+
+
+def titles(person, *words):
+    return [hit["title"] for hit in search(person, *words)["hits"]]
+
+
+@pytest.fixture
+def people(tmp_path, monkeypatch):
+    # A busy machine must not pass for a sleeping friend.
+    monkeypatch.setattr("pknd.library.copies.service._RECORD_SECONDS", 10.0)
+    arne, carla, *_ = nodes = [InsideNode(name, tmp_path) for name in ("Arne", "Carla", "Bea", "Dora")]
+    with running(*nodes):
+        carla.pkn("team", "new", "aero")
+        joined = arne.run("join", carla.run("invite", "--team", "aero").stdout.strip())
+        assert "see your name, words and filters" in joined.stderr
+        yield nodes
+
+
+def test_a_colleague_is_a_step_and_gets_nothing_for_friends(people):
+    arne, carla, bea, dora = people
+    assert search(arne, "paper")["asked"] == [], "a closed team sends no queries"
+    befriend(carla, bea)
+    befriend(bea, dora)
+    item = dora.publish(NOTE, "--to", "public")
+    for friend in carla, bea:
+        friend.publish(f"# Secret\n\nThe tray is out of paper, says {friend.name}.\n", "--to", "trusted")
+    result = search(arne, PHRASE)
+    assert (result["asked"], [(hit["title"], hit["through"]) for hit in result["hits"]]) == (
+        ["Carla"],
+        [("Printer", "Carla")],
+    )
+    assert arne.pkn("show", item)["text"] == NOTE
+    item = arne.publish("# Lathe\n\nOil the spindle weekly.\n", "--to", "public")
+    assert titles(dora, "spindle") == ["Lathe"] and "weekly" in dora.pkn("show", item)["text"]
+    assert "Arne · colleague" in carla.run("query", "spindle").stdout
+    [factors] = [hit["explain"] for hit in carla.query("spindle", "--explain")]
+    assert (factors["distance"], factors["claim"]) == (1.0, 1.0)
+    carla.stop()
+    result = search(arne, "paper")
+    assert (result["offline"], result["colleagues_missed"]) == ([], 1)
+
+
+@slow
+def test_the_switch_a_role_and_a_removal_decide_who_gets_the_words(people, tmp_path):
+    arne, carla, bea, dora = people
+    befriend(carla, bea)
+    befriend(arne, dora)
+    bea.publish(NOTE, "--to", "public")
+    dora.publish("# Lathe\n", "--to", "public")
+    assert search(carla, "lathe")["asked"] == ["Arne", "Bea"]
+    assert titles(bea, "lathe") == [], "no query is forwarded to a colleague"
+    assert search(carla, "lathe", "--team", "aero")["asked"] == []
+    laptop = InsideNode("Arne", tmp_path / "laptop")
+    Background.current().run(join(laptop.inside, arne.inside))
+    with running(laptop):
+        laptop.connect(arne)
+        settle()
+        assert laptop.pkn("team", "searches", "aero")["searches"]
+        laptop.pkn("team", "searches", "aero", "off")
+        assert "Carla" not in search(arne, "paper")["asked"] and titles(arne, "paper") == []
+    arne.pkn("team", "searches", "aero", "on")
+    carla.pkn("team", "role", "aero", "Arne", "reader", "--yes")
+    assert search(carla, "lathe")["asked"] == ["Bea"] and titles(arne, "paper") == ["Printer"]
+    carla.pkn("team", "remove", "aero", "Arne", "--yes")
+    assert titles(arne, "paper") == []
+
+
+@slow
+def test_a_stranger_gets_no_note_of_a_colleague(people):
+    arne, carla, stranger, _ = people
+    arne.publish(NOTE, "--to", "public")
+    stranger.connect(carla)
+    result = search(stranger, "paper", "--everyone")
+    assert (result["peers_answered"], result["hits"]) == (1, [])
+
+
+@slow
+def test_a_member_who_never_joined_is_asked_once_in_the_browser(people, chromium):  # noqa: F811
+    arne, carla, bea, dora = people
+    befriend(carla, bea)
+    befriend(arne, dora)
+    carla.pkn("team", "add", "aero", "Bea")
+    dora.publish(NOTE, "--to", "public")
+    bea.connect(arne)
+    result = search(bea, "paper")
+    assert (result["asked"], result["offered_teams"], result["hits"]) == (["Carla"], ["aero"], [])
+    page = (visit := Visit(chromium, bea)).page
+    page.goto(urljoin(page.url, "/search?q=paper"))
+    page.get_by_role("button", name="Yes, ask my colleagues").click()
+    expect(page.locator("#peers")).to_contain_text("Asked Arne and Carla.")
+    expect(page.get_by_role("link", name="Printer")).to_be_visible()
+    page.get_by_label("Who is asked").select_option(label="Only this computer")
+    expect(page.locator("#peers")).to_contain_text("No other computer was asked.")
+    page.goto(urljoin(page.url, "/circle/people?name=aero"))
+    page.get_by_role("button", name="Stop sending my searches").click()
+    expect(page.locator("#searches")).to_contain_text("do not go to this team")
+    carla.stop()
+    assert search(bea, "paper")["offered_teams"] == []
+    page.goto(urljoin(page.url, "/search?q=paper"))
+    expect(page.locator("#outcome")).to_contain_text("Carla was not reached.")
+    expect(page.locator("#outcome")).not_to_contain_text("Nobody")
+    visit.close()
+
+
+@slow
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+def test_phrases_and_languages_work_with_the_last_release_in_any_place(tmp_path, old):
+    anna, carla, bea = nodes = [
+        ReleasedNode(name, tmp_path, "0.6.0") if name == old else InsideNode(name, tmp_path)
+        for name in ("Anna", "Carla", "Bea")
+    ]
+    with running(*nodes):
+        befriend(anna, carla)
+        befriend(carla, bea)
+        item = bea.publish(NOTE, "--to", "public")
+        bea.publish("# Supplies\n\nPut the paper into the lower tray.\n", "--to", "public")
+        bea.publish(
+            "# Reisen\n\nDie Rechnungen für das Hotel werden am Ende des Monats geprüft.\n", "--to", "public"
+        )
+        wait_for(
+            "the texts", lambda: sum(hit["have_payload"] for hit in carla.query("tray hotel", "--local")) == 3
+        )
+        assert titles(anna, PHRASE) == titles(anna, "paper", "-lower") == ["Printer"]
+        assert titles(anna, "Hotel" if old == "Anna" else "Rechnungen") == ["Reisen"]
+        assert anna.pkn("show", item)["text"] == NOTE

@@ -1,0 +1,13 @@
+"""The matcher as it serves a peer, on a bare database."""
+
+from pknd.library.search.matcher import Matchers
+from pknd.library.search.texts import no_text
+from pknd.storage.store.index.catalogue import Catalogue
+from pknd.storage.store.records.lookup import Filter
+from tests.support.people import NOW
+
+
+def answered(db, words, *, limit=10, may_read=lambda group: True, withheld=None):
+    matcher = Matchers(lambda: withheld or {}).within(db, Catalogue().subset(db, may_read), no_text)
+    wanted = Filter(now=NOW)
+    return matcher.match(matcher.interpret(words, wanted, limit, as_typed=False), wanted, limit).hits[:limit]
