@@ -32,6 +32,7 @@ DEFAULT = (
 )
 BY_NAME = (
     "fanout_simulation",
+    "far_search",
     "findable",
     "holding",
     "large_team",

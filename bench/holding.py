@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -21,8 +22,8 @@ from bench.payloads import text_payload
 from bench.report import Figure
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.codec import countersign_device, sign_record
-from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import Device, Item
+from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
+from pkn_protocol.records.model import Device, Item, Payload
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
@@ -44,7 +45,7 @@ _QUERIES = ("boundary layer", "supersonic flow over a wing", "heat transfer", "b
 def run() -> list[Figure]:
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         node = Node("Anna", Path(temporary))
-        _fill(node.home)
+        fill(node.home)
         starts: list[float] = []
         memory: list[float] = []
         for _ in range(STARTS):
@@ -59,7 +60,8 @@ def run() -> list[Figure]:
     ]
 
 
-def _fill(home: Path) -> None:
+def fill(home: Path, people: int = PEOPLE, size: int = 0) -> None:
+    """Write a home of summaries. They claim texts of `size` bytes, if that is given."""
     home.mkdir(mode=0o700, parents=True)
     (home / "keys").mkdir(mode=0o700)
     keys, _ = open_keys(home / "keys", random_bytes=os.urandom)
@@ -70,7 +72,7 @@ def _fill(home: Path) -> None:
     with db:
         db.execute("BEGIN")
         founding_records(db, env, "Anna")
-    for arrivals, author in _people(now):
+    for arrivals, author in islice(_people(now, size), people):
         with db:
             db.execute("BEGIN")
             set_opinion(db, author, Trust.TRUSTED, petname=None, now=now)
@@ -78,7 +80,7 @@ def _fill(home: Path) -> None:
     store._close()
 
 
-def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
+def _people(now: int, size: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
     _, held = texts()
     chance = random.Random(3)
     bodies = sorted(held.values())
@@ -96,7 +98,9 @@ def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
                 lang="en",
                 excerpt=text[:280] or "-",
                 sketch=sketch,
-                payload=text_payload(more),
+                payload=Payload("text/plain", size, dag_cbor_cid(more.encode()))
+                if size
+                else text_payload(more),
             )
             moment = now - chance.randrange(700 * _DAY_MS)
             arrivals.append(

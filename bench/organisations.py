@@ -1,8 +1,8 @@
 """Twelve real daemons in three organisations: quality, opening and time of queries beyond one's friends.
 
-Colleagues trust each other. One friendship joins each two organisations, over a line with a round trip of
-40 ms. Nobody vouches, so each person holds a third of the summaries, and all notes are within three steps.
-A collection is dealt by chance, and people ask its questions in turn. Then each asker opens every result.
+Colleagues join a team by its link. One friendship joins each two organisations, over a line with a round trip
+of 40 ms. Nobody vouches. A collection is dealt by chance, and each person keeps a quarter of their share
+private. People ask its questions in turn. Then each asker opens every result.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import combinations, cycle
 from pathlib import Path
 from statistics import mean, median
@@ -25,13 +25,13 @@ from bench.delay_line import delay_line
 from bench.documents import Collection, collections, write_folder
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure, median_of
-from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest
+from pkn_protocol.control.people import CONNECT, ConnectRequest
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QUERY, QueryRequest, QueryResult
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.fanout import AskPeer, FanOut
 from pkn_protocol.search.patience import PeerCandidate
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 SITES, STAFF, RTT_MS = 3, 4, 40.0
 NEEDED_MS = 2 * RTT_MS
@@ -46,6 +46,9 @@ _PATIENT_MS = 30_000
 class Measured:
     ndcg: float
     central_ndcg: float
+    public_reached: float
+    all_reached: float
+    """The mean share of the notes that an asker's query may reach."""
     listed: int
     opened: int
     open_ms: float
@@ -64,6 +67,8 @@ def run() -> Iterator[Figure]:
         times = [one.elapsed_ms for one in found.results]
         first, *later = (one.elapsed_ms for one in found.frozen)
         yield Figure(f"{name}, nDCG@10", found.ndcg, "", beside=("a central index", found.central_ndcg))
+        yield Figure(f"{name}, public notes out of reach", 100 * (1 - found.public_reached), "%")
+        yield Figure(f"{name}, all notes out of reach", 100 * (1 - found.all_reached), "%")
         yield Figure(f"{name}, results that open", found.opened, f"of {found.listed:,}")
         yield Figure(
             f"{name}, complete queries", sum(one.complete for one in found.results), f"of {len(times)}"
@@ -78,8 +83,10 @@ def run() -> Iterator[Figure]:
 def measure(held: Collection, staff: int = STAFF) -> Measured:
     with (
         tempfile.TemporaryDirectory(prefix="pkn-bench-") as folder,
-        _dealt(held, staff, Path(folder)) as nodes,
+        _dealt(held, staff, Path(folder)) as reach,
     ):
+        nodes = [*reach]
+        within = {node: _part(held, names) for node, names in reach.items()}
         turns = list(zip(held.queries, cycle(nodes)))
         before = sum(map(cpu_seconds, nodes))
         results = [_ask(node, held.queries[number], _PATIENT_MS) for number, node in turns]
@@ -92,16 +99,50 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
                 shown = client_of(node).show(hit.item)
                 waits += [(time.perf_counter() - began) * 1000] if hit.through else []
                 names.append(str(shown.name).removesuffix(".md"))
-                opened += shown.text == next(Path(folder).glob(f"[0-9]*/**/{shown.name}")).read_text()
-            scores.append(ndcg(names, held.grades.get(number, {})))
-        friend = psutil.Process(pid_of(nodes[1]))
+                opened += shown.text == next(Path(folder).glob(f"notes/**/{shown.name}")).read_text()
+            scores.append(ndcg(names, within[node].grades.get(number, {})))
+        friend = psutil.Process(pid_of(nodes[staff + 1]))
         friend.suspend()
         try:
             frozen = [_ask(nodes[0], text) for text in list(held.queries.values())[:10]]
         finally:
             friend.resume()
-    central, listed = mean(central_scores(held)), sum(len(one.hits) for one in results)
-    return Measured(mean(scores), central, listed, opened, median(waits), results, cpu_ms, frozen)
+    central = [
+        score
+        for node, part in within.items()
+        for score in central_scores(
+            replace(part, queries={number: held.queries[number] for number, asker in turns if asker is node})
+        )
+    ]
+    shares = [
+        mean(len(names & notes) / len(notes) for names in reach.values())
+        for notes in (_public(held), set(held.documents))
+    ]
+    listed = sum(len(result.hits) for result in results)
+    return Measured(
+        mean(scores),
+        mean(central),
+        shares[0],
+        shares[1],
+        listed,
+        opened,
+        median(waits),
+        results,
+        cpu_ms,
+        frozen,
+    )
+
+
+def _public(held: Collection) -> set[str]:
+    return set(random.Random(2).sample(list(held.documents), len(held.documents) * 3 // 4))
+
+
+def _part(held: Collection, names: set[str]) -> Collection:
+    grades = {
+        number: {name: judged[name] for name in names & judged.keys()}
+        for number, judged in held.grades.items()
+    }
+    return replace(held, documents={name: held.documents[name] for name in names}, grades=grades)
 
 
 def simulate() -> tuple[int, float]:
@@ -128,37 +169,51 @@ def _ask(node: Node, question: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> Que
 
 
 @contextmanager
-def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[list[Node]]:
+def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[dict[Node, set[str]]]:
+    """Run the people, and yield the notes that each may reach."""
     nodes = [Node(f"Person{number}", folder) for number in range(SITES * staff)]
     order = random.Random(1).sample(list(held.documents), len(held.documents))
     sites = [nodes[start : start + staff] for start in range(0, len(nodes), staff)]
     between = [(site[0], sites[(number + 1) % SITES][1]) for number, site in enumerate(sites)]
     ties = [*(pair for site in sites for pair in combinations(site, 2)), *between]
+    public, own = _public(held), {node: set(order[number :: len(nodes)]) for number, node in enumerate(nodes)}
+
+    def step(people: set[Node], pairs: Sequence[tuple[Node, Node]]) -> set[Node]:
+        return people.union(*(pair for pair in pairs if not people.isdisjoint(pair)))
+
+    def notes_of(reader: Node, authors: set[Node]) -> set[str]:
+        return own[reader].union(*(own[author] & public for author in authors))
+
     with ExitStack() as started:
-        for number, node in enumerate(nodes):
+        for node in nodes:
             # One at a time, since twelve at once miss their deadline on a busy machine.
             started.enter_context(running(node))
-            write_folder(
-                folder / f"{number}", {name: held.documents[name] for name in order[number :: len(nodes)]}
+            for audience, names in ("public", own[node] & public), ("private", own[node] - public):
+                write_folder(
+                    notes := folder / "notes" / node.name / audience,
+                    {name: held.documents[name] for name in sorted(names)},
+                )
+                import_folder(node, notes, audience)
+        for admin, *colleagues in sites:
+            admin.pkn("team", "new", "staff")
+            link = admin.run("invite", "--team", "staff").stdout.strip()
+            for colleague in colleagues:
+                colleague.pkn("join", link)
+        for node, other in between:
+            node.control.call(
+                CONNECT, ConnectRequest(started.enter_context(delay_line(other.address, RTT_MS / 2000)))
             )
-            import_folder(node, folder / f"{number}", "public")
-        status = {node: node.control.call(STATUS) for node in nodes}
-        for one, other in ties:
-            address = status[other].listen[0]
-            if (one, other) in between:
-                address = started.enter_context(delay_line(address, RTT_MS / 2000))
-            one.control.call(CONNECT, ConnectRequest(address=address))
-            one.control.call(TRUST.of(status[other].id))
-            other.control.call(TRUST.of(status[one].id))
-        due = {
-            node: sum(status[one].items for one in {one for tie in ties if node in tie for one in tie})
-            for node in nodes
-        }
+            trust_each_other(node, other)
         wait_for(
-            "all summaries",
-            lambda: all(one.control.call(STATUS).items >= due[one] for one in nodes),
+            "all connections and summaries",
+            lambda: all(
+                node.control.call(STATUS).items >= len(notes_of(node, near := step({node}, ties)))
+                and node.online() >= len(near) - 1
+                for node in nodes
+            ),
             seconds=300,
         )
         for node in nodes:
             wait_until_idle(node)
-        yield nodes
+        # Friends and colleagues are asked. They forward to friends, who hold their own neighbours' notes.
+        yield {node: notes_of(node, step(step(step({node}, ties), between), ties)) for node in nodes}
