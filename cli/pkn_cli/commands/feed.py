@@ -340,7 +340,7 @@ def _described(choice: FeedChoice) -> str:
 def get(app: App, item: str, number: int, transcript: bool) -> None:
     """Download the recording or film of an entry.
 
-    It becomes a private item, which expires when the entry would. pkn open plays it, and pkn get --save makes
+    It becomes a private item, which stays as long as the entry. pkn open plays it, and pkn get --save makes
     a file of it. The entry's transcript comes too, if the feed has one. A download that broke off goes on.
     """
     request = DownloadRequest(item, number, transcript)

@@ -40,7 +40,9 @@ def is_transcript(held: Held) -> bool:
 def downloads_of(db: sqlite3.Connection, entry: Record) -> list[Held]:
     """List the files that were downloaded for an entry of a feed, oldest first. Each links to it."""
     linking = backlinks(db, entry.item_id, most=_MOST_BACKLINKS)
-    return [one for one in reversed(linking) if _may_be_download(one.record, entry)]
+    # Two computers may each have written a version.
+    files = {file.record.item_id: file for file in reversed(linking) if _may_be_download(file.record, entry)}
+    return list(files.values())
 
 
 def episode_of(db: sqlite3.Connection, file: Held) -> Record | None:

@@ -202,8 +202,14 @@ class Gate:
             expect_added(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
 
     def renew_words(self, version: Record) -> None:
-        """Repeat a file's recognised words for the newcomers who can read only this version of it."""
-        self._copy_words(version, lambda about: bool(self._key_of_past(version.audience or PUBLIC, about)))
+        """Repeat a file's recognised words if they expire sooner, or if newcomers read only this version."""
+
+        def is_due(about: Cid | None) -> bool:
+            held = get(self._db, about) if about else None
+            expires_sooner = held is not None and held.record.expires not in (None, version.expires)
+            return expires_sooner or bool(self._key_of_past(version.audience or PUBLIC, about))
+
+        self._copy_words(version, is_due)
 
     def _copy_words(self, version: Record, is_due: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts

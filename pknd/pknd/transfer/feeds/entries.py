@@ -11,7 +11,6 @@ from urllib.parse import urlsplit
 from pkn_protocol.records import limits
 from pkn_protocol.records.feed_entries import EntryMark, entry_mark
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
@@ -24,9 +23,7 @@ from pknd.library.publishing.publisher import Made, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import get, versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
@@ -35,7 +32,6 @@ from pknd.storage.store.sources.feeds import (
     digest_of,
     entries_at,
     entries_of,
-    feed_title,
     note_listed,
     put_enclosures,
     put_entries,
@@ -205,38 +201,6 @@ def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Capt
         tags=tuple(_clean_tags((*feed.tags, *entry.tags)))[: limits.TAGS],
         dated=entry.time,
         url=entry.url if entry.url and len(entry.url.encode()) <= limits.URL_BYTES else None,
-    )
-
-
-def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> UnsignedVersion | None:
-    """Make the next version of an entry, which does not expire; None where its text is not here."""
-    held = next((one for one in versions(db, entry.item) if one.head), None)
-    if held is None or not isinstance(item := held.record.body, Item) or held.record.expires is None:
-        return None
-    with suppress(LookupError, ValueError):
-        state = state_of(db, entry.item)
-        replaces = replaced_with(db, {held.record.id, *state.heads})
-        captured = _captured_again(db, files, held, item)
-        draft = draft_next(state, held.record, captured, replaces, has_new_text=False)
-        draft = draft.stating(feed=clipped(feed_title(db, held.record) or "", limits.NAME_BYTES) or None)
-        return replace(draft, expires=None, entry=entry_mark(held.record))
-    return None
-
-
-def _captured_again(db: sqlite3.Connection, files: BlockFiles, held: Held, item: Item) -> Captured:
-    data = b"" if item.payload is None else read_whole(db, files, item.payload)
-    return Captured(
-        kind=ItemKind(held.record.kind),
-        title=item.title,
-        media_type="text/markdown",
-        text=data.decode("utf-8", "replace"),
-        excerpt=item.excerpt,
-        data=data or None,
-        size=len(data),
-        tags=item.tags,
-        lang=item.lang,
-        dated=held.record.dated,
-        url=item.url,
     )
 
 

@@ -26,21 +26,15 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.sources.feeds import (
-    StoredEntry,
     StoredFeed,
     all_feeds,
     feed_at,
     feed_numbered,
     forget_lost_enclosures,
-    marked_entries,
-    put_entries,
     put_feed,
 )
-from pknd.storage.store.sources.shared_feeds import (
-    prefer_touched_twins,
-    touched_twins,
-)
-from pknd.transfer.feeds.entries import Plan, kept_on, needs_renewal, plan_entries, remember
+from pknd.transfer.feeds.entries import Plan, needs_renewal, plan_entries, remember
+from pknd.transfer.feeds.keeping import keep_wanted
 from pknd.transfer.feeds.schedule import after_failure, after_success, is_due
 
 LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
@@ -48,7 +42,6 @@ LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 _HOSTS_AT_ONCE = 4
 _LOOK_AGAIN_SECONDS = 60.0
 _CATCH_UP_SECONDS = 20.0
-_KEPT_AT_ONCE = 100
 
 
 @value_class
@@ -100,7 +93,7 @@ class Refresher:
         """Look at each feed when it is due, as long as the daemon runs."""
         added = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
-            await self._keep_marked()
+            await keep_wanted(self._env, self._publisher)
             now = self._env.now()
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
@@ -232,23 +225,6 @@ class Refresher:
             self._reader.feed, answer.data, answer.address, answer.media_type, answer.charset
         )
         return answer, read
-
-    async def _keep_marked(self) -> None:
-        """Keep entries for good that the user has tagged, rated, commented on or shared."""
-        store, me = self._env.store, self._env.keys.author
-        if await store.read(touched_twins):
-            await store.write(prefer_touched_twins)
-        marked = await store.read(lambda db: marked_entries(db, me, most=_KEPT_AT_ONCE))
-        for entry in marked:
-            await self._keep(entry)
-
-    async def _keep(self, entry: StoredEntry) -> None:
-        store = self._env.store
-        draft = await store.read(lambda db: kept_on(db, store.files, entry))
-        made = await self._publisher.sign([] if draft is None else [draft])
-        record = made[0].record.id if made else entry.record
-        kept = replace(entry, record=record, expires=None)
-        await self._publisher.commit(made, along=lambda db: put_entries(db, [kept]))
 
 
 def _note_look(db: sqlite3.Connection, looked: Looked) -> None:

@@ -167,8 +167,7 @@ class FeedService:
         told = await self._told(feed)
         retracted: Sequence[str] = ()
         if entries:
-            me = self._env.keys.author
-            found = await self._env.store.read(lambda db: removable_entries(db, feed.number, me))
+            found = await self._env.store.read(lambda db: removable_entries(db, feed.number))
             retracted = [cid_text(item) for item in found]
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted:

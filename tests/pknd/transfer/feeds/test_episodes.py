@@ -10,15 +10,22 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.feeds import AddFeedRequest, Download, DownloadRequest, EntryFilter
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.faces.web.pages.players import with_time_links
+from pknd.storage.store.changes import Topic
 from tests.support.authoring import hits, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
 from tests.support.inside import Inside
+from tests.support.machines import another_machine, join
 from tests.support.page import Browser, anna, browser
+from tests.support.recognition import recognise
 from tests.support.recordings import VTT, sound
+from tests.support.settling import settle
+from tests.support.sharing import keep_up
 from tests.support.site import Handler, Site, serving, told
 
 __all__ = ["anna", "browser"]
@@ -130,6 +137,89 @@ async def test_a_broken_download_goes_on_unless_the_file_has_changed(
         assert b"".join([part async for part in content.chunks]) == later
     assert ["If-Range" in one for one in site.requests] == asks_for_rest
     assert not (ann.folder / "download").exists()
+
+
+async def whole_episode(person: Inside, site: Site) -> tuple[str, str]:
+    """Return an entry and its recording, which has a transcript and recognised words."""
+    site.answers |= {"/": feed(TRANSCRIPTS), "/1": told(VTT.encode())}
+    item = await follow(person.daemon, site)
+    file = (await download(person.daemon, item)).item
+    await recognise(person, file, {3: "The dredger is late."})
+    await settle()
+    await assert_whole(person.daemon, item, file)
+    return item, file
+
+
+async def live_until(day: int, *people: Inside) -> None:
+    for person in people:
+        await keep_up(person, day)
+    for person in people:
+        person.env.store.changes.tell(Topic.FEEDS)
+    await settle()
+
+
+async def assert_whole(daemon: Daemon, item: str, file: str) -> None:
+    shown = await seen(daemon, item)
+    assert (len(shown.recordings), len(shown.transcripts)) == (1, 1)
+    assert shown.url and shown.dated and "Tides" in (shown.text or "")
+    content = await daemon.library.items.payload(file, timeout_s=5)
+    assert b"".join([part async for part in content.chunks]) == SOUND
+    assert await hits(daemon, "postpone") and await hits(daemon, "dredger")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("act", ["tag", "edit", "comment on file", "edit file", "unfollow, tag", "nothing"])
+async def test_a_kept_episode_keeps_its_downloads(anna: Inside, site: Site, act: str) -> None:
+    daemon = anna.daemon
+    item, file = await whole_episode(anna, site)
+    site.answers["/"] = told(rss())
+    if "unfollow" in act:
+        await daemon.transfer.feeds.remove("Harbour", entries=False)
+    if "tag" in act:
+        await daemon.library.remarks.tag(item, TagRequest(add=("keep",)))
+    if "edit" in act:
+        await daemon.library.items.edit(file if "file" in act else item, EditRequest(title="The best"))
+    if "comment" in act:
+        await daemon.library.remarks.comment(file, CommentRequest("Tell Benedikt"))
+        await daemon.transfer.feeds.remove("Harbour", entries=True)
+    await live_until(0, anna)
+    await live_until(400, anna)
+    if act == "nothing":
+        assert not [word for word in ("tides", "postpone", "dredger") if await hits(daemon, word)]
+    else:
+        await assert_whole(daemon, item, file)
+        assert bool(await hits(daemon, "Benedikt")) == ("comment" in act)
+        await daemon.library.items.edit(file, EditRequest(title="Still mine"))
+        await daemon.library.items.retract(file)
+        assert not await hits(daemon, "dredger")
+
+
+@pytest.mark.slow
+async def test_downloads_stay_while_the_feed_lists_their_entry(anna: Inside, site: Site) -> None:
+    item, file = await whole_episode(anna, site)
+    await live_until(80, anna)
+    await refreshed(anna.daemon)
+    site.answers["/"] = told(rss())
+    await live_until(80, anna)
+    await live_until(169, anna)
+    await assert_whole(anna.daemon, item, file)
+    await live_until(171, anna)
+    assert not await hits(anna.daemon, "dredger")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("days", [(0, 0, 91), (89, 91)], ids=["in turn", "at once"])
+async def test_both_computers_keep_the_downloads(anna: Inside, site: Site, days: tuple[int, ...]) -> None:
+    item, file = await whole_episode(anna, site)
+    await join(laptop := another_machine(anna), anna)
+    async with laptop.running():
+        await settle()
+        await laptop.daemon.library.remarks.tag(item, TagRequest(add=("keep",)))
+        await settle()
+        for day in days:
+            await live_until(day, anna, laptop)
+        for person in (anna, laptop):
+            await assert_whole(person.daemon, item, file)
 
 
 def test_only_times_in_prose_are_links() -> None:

@@ -41,10 +41,12 @@ def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
     if db.execute(f"SELECT 1 FROM {_PARTS}", (version.item_id,)).fetchone() is None:  # noqa: S608
         return NO_WORDS
     state = state_of(db, version.item_id)
+    # A kept download has outlived its first version, which named the owner.
+    owner = version.author if version.audience == "private" else state.owner
     rows = db.execute(
         f"SELECT subject, time, block FROM {_PARTS} AND understood AND audience IS ? AND (? OR author = ?)"  # noqa: S608
         " ORDER BY time DESC, id DESC LIMIT ?",
-        (version.item_id, version.audience, state.circle is not None, state.owner, _MOST_PARTS),
+        (version.item_id, version.audience, state.circle is not None, owner, _MOST_PARTS),
     ).fetchall()
     same = {about for about in {row[0] for row in rows} if has_content_of(db, about, version)}
     return counting(

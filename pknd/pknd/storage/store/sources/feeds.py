@@ -9,8 +9,9 @@ from hashlib import blake2b
 from typing import Any
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.recognised import MARK as WORDS
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses
 from pknd.storage.store.rows import parts, select_in
@@ -27,6 +28,22 @@ IS_TOUCHED = (
     f" AND +author = {OWNER_SQL} AND (+kind <> 'bookmark' OR expires IS NULL))"
 )
 """SQL for an entry that the user has edited, remarked on or deleted."""
+_DAY_MS = 86_400_000
+_DOWNLOADS = (
+    "(SELECT rowid, item, head, expires, signer FROM record INDEXED BY record_expires"  # noqa: S608
+    f" WHERE kind = 'file' AND author = {OWNER_SQL} AND audience = 'private' AND expires NOT NULL)"
+    " AS file CROSS JOIN link ON link.record = file.rowid"
+)
+"""SQL for the expiring versions of downloads. `target` is the entry."""
+_REMARKED = (
+    "SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share')"  # noqa: S608
+    f" AND author = {OWNER_SQL} AND mark IS NOT '{WORDS}'"
+)
+_MARKED = (
+    f"{_REMARKED} UNION SELECT target FROM {_DOWNLOADS} WHERE file.item IN ({_REMARKED})"  # noqa: S608
+    " OR EXISTS (SELECT 1 FROM record WHERE item = file.item AND head AND expires IS NULL)"
+)
+"""SQL for the items with a remark of the user, and the entries with a remarked or edited download."""
 _IS_LOST = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
@@ -135,26 +152,45 @@ def entries_at(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[byt
     return found
 
 
-def marked_entries(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[StoredEntry]:
-    """List expiring entries that the user has remarked on."""
+def marked_entries(db: sqlite3.Connection) -> list[Cid]:
+    """List expiring entries that the user wants, also those of a feed that she no longer follows."""
     rows = db.execute(
-        f"SELECT {_ENTRY} FROM feed_entry WHERE expires IS NOT NULL AND item IN"  # noqa: S608
-        " (SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share') AND author = ?)"
-        " LIMIT ?",
-        (me, most),
+        f"SELECT DISTINCT item FROM record INDEXED BY record_head WHERE item IN ({_MARKED}) AND head"  # noqa: S608
+        f" AND author = {OWNER_SQL} AND kind = 'bookmark' AND audience = 'private' AND expires NOT NULL"
     )
-    return [_entry(row) for row in rows]
+    return [Cid(item) for (item,) in rows]
 
 
-def removable_entries(db: sqlite3.Connection, feed: int, me: AuthorId) -> list[Cid]:
+def outlived_downloads(db: sqlite3.Connection, device: bytes, *, now: int) -> list[tuple[Cid, int | None]]:
+    """List the downloads that would expire before their entry, each with the entry's date.
+
+    Some entries change every few hours. So the gap must exceed an eighth of the download's remaining time.
+    The computer that wrote a download has a day's start, so that two rarely write a version each.
+    """
+    return db.execute(
+        f"SELECT file.item, entry.expires FROM {_DOWNLOADS} CROSS JOIN item_state"  # noqa: S608
+        " ON item_state.item = coalesce((SELECT kept FROM feed_twin WHERE twin = target), target)"
+        " CROSS JOIN record AS entry ON entry.rowid = item_state.record"
+        " WHERE file.head AND entry.head AND entry.kind = 'bookmark'"
+        " AND (entry.expires IS NULL OR entry.expires - file.expires > max(file.expires - ?1, 0) / 8)"
+        " AND (file.signer = ?2 OR min(entry.time + ?3, file.expires - ?3) < ?1) GROUP BY file.item",
+        (now, device, _DAY_MS),
+    ).fetchall()
+
+
+def note_kept(db: sqlite3.Connection, version: Record) -> None:
+    values = (version.id, version.expires, version.item_id)
+    db.execute("UPDATE feed_entry SET record = ?, expires = ? WHERE item = ?", values)
+
+
+def removable_entries(db: sqlite3.Connection, feed: int) -> list[Cid]:
     """List a feed's entries that have no edit or remark by the user, and no other feed."""
     rows = db.execute(
-        "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"
+        "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"  # noqa: S608
         " AND EXISTS (SELECT 1 FROM record WHERE id = one.record AND head)"
         " AND NOT EXISTS (SELECT 1 FROM feed_entry AS other WHERE other.item = one.item AND other.feed <> ?1)"
-        " AND NOT EXISTS (SELECT 1 FROM record WHERE record.item = one.item AND author = ?2"
-        " AND kind IN ('comment', 'rating', 'tagging', 'share'))",
-        (feed, me),
+        f" AND item NOT IN ({_MARKED})",
+        (feed,),
     )
     items = [Cid(item) for (item,) in rows]
     twins = f"SELECT twin FROM feed_twin WHERE NOT {IS_TOUCHED.format('twin')} AND kept = ?"  # noqa: S608

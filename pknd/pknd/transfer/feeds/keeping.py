@@ -1,0 +1,63 @@
+"""Versions that make marked entries stay for good, and downloads as long as their entries."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records import limits
+from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.ids import Cid
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.library.editing.copies import stored
+from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.revisions import draft_next
+from pknd.library.versions.successors import replaced_with
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.sources.feeds import feed_title, marked_entries, note_kept, outlived_downloads
+from pknd.storage.store.sources.shared_feeds import prefer_touched_twins, touched_twins
+from pknd.storage.store.store import Store
+
+
+async def keep_wanted(env: Environment, publisher: Publisher) -> None:
+    store = env.store
+    if await store.read(touched_twins):
+        await store.write(prefer_touched_twins)
+    for entry in await store.read(marked_entries):
+        await _prolong(store, publisher, entry, None)
+    for file, expires in await store.read(lambda db: outlived_downloads(db, env.keys.device, now=env.now())):
+        await _prolong(store, publisher, file, expires)
+
+
+async def _prolong(store: Store, publisher: Publisher, item: Cid, expires: int | None) -> None:
+    try:
+        if draft := await store.read(lambda db: _draft_again(db, store, item, publisher.people)):
+            [made] = await publisher.sign([replace(draft, expires=expires)])
+            await publisher.commit([made], along=lambda db: note_kept(db, made.record))
+    except DomainError as error:
+        # The next turn tries again, and the feeds must not wait for that.
+        log.event("feeds.not_kept", LogLevel.WARNING, error=error.line())
+
+
+def _draft_again(
+    db: sqlite3.Connection, store: Store, item: Cid, people: PeopleView
+) -> UnsignedVersion | None:
+    """Draft an unchanged version of an expiring item. Only a computer with its content does that."""
+    state, held = state_of(db, item), current_version(db, item)
+    if held is None or held.record.expires is None or state.is_trashed:
+        return None
+    record, body = held.record, body_of(held.record)
+    if body.payload is not None and not is_complete(db, held.rowid):
+        return None
+    captured = replace(stored(store, held, people), excerpt=body.excerpt, lang=body.lang)
+    draft = draft_next(state, record, captured, replaced_with(db, set(state.heads)), has_new_text=False)
+    draft = draft.stating(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
+    return replace(draft, entry=entry_mark(record), premises=(same_heads(state),))
