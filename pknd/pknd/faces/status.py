@@ -86,7 +86,7 @@ class StatusReport:
             fingerprint=fingerprint(me),
             clock_off_s=None if off is None else off // 1000,
             problems=self._env.store.problems,
-            damaged=self._env.store.is_damaged,
+            damaged=self._env.store.needs_repair,
             recovered=await self._social.recovery.recovered(),
             backup=await self._storage.backups.state(),
             reach=self._network.directory.reachability(),

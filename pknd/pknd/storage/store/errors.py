@@ -38,6 +38,22 @@ class StoreDamaged(DomainError):
         return StoreDamaged(self.path, self.problem)
 
 
+class StoreReplaced(StoreDamaged):
+    """Another program has replaced or deleted a file of the open database. A write would be lost."""
+
+    def __init__(self, path: Path) -> None:
+        self.path, self.problem = path, f"another program has replaced or deleted {path}"
+        DomainError.__init__(
+            self,
+            ErrorCode.STORE_DAMAGED,
+            f"{self.problem}, so nothing can be written",
+            "keep sync programs away from that folder, restart pkn, and check your latest work",
+        )
+
+    def again(self) -> StoreDamaged:
+        return StoreReplaced(self.path)
+
+
 class OtherDatabase(DomainError):
     """The file belongs to another program."""
 
@@ -78,7 +94,7 @@ class StoreTooNew(DomainError):
         super().__init__(
             "store-too-new",
             f"the database {path} was written by a newer version of pkn",
-            "update pkn, or use another PKN_HOME",
+            "update pkn, restore a backup of this version, or use another PKN_HOME",
         )
 
 

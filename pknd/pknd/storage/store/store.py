@@ -34,7 +34,7 @@ from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.readers import ReaderPool
 from pknd.storage.store.engine.soundness import Soundness
 from pknd.storage.store.engine.writer import GroupWriter
-from pknd.storage.store.errors import translated
+from pknd.storage.store.errors import StoreReplaced, translated
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import Pause
 from pknd.storage.store.records.kept import saved_items
@@ -156,6 +156,10 @@ class Store:
         return self._soundness.damage is not None
 
     @property
+    def needs_repair(self) -> bool:
+        return self.is_damaged and not isinstance(self._soundness.damage, StoreReplaced)
+
+    @property
     def problems(self) -> tuple[str, ...]:
         """Problems that the user must always see, each with its next step."""
         damage = self._soundness.damage
@@ -236,8 +240,6 @@ class Store:
 
     def _when_idle(self) -> float | None:
         """Erase, then tidy the index, in small steps so that writes need not wait."""
-        if self._soundness.damage is not None:
-            return None
         try:
             if self._eraser.is_due:
                 return self._eraser.step() or TIDY_SECONDS

@@ -102,6 +102,7 @@ class Maintenance:
     def _make(self, replace_all: bool) -> Path:
         self._go_on()
         self._soundness.check()
+        self._soundness.check_before_opening()
         with contextlib.closing(open_reader(self._path)) as connection:
             return make_backup(
                 connection,

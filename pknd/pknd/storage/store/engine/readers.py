@@ -96,6 +96,7 @@ class ReaderPool:
     def _snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
         connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
         if connection is None:
+            self._soundness.check_before_opening()
             connection = open_reader(self._path)
             self._local.connection = connection
             self._connections.append(connection)

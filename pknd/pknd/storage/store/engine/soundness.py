@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.storage.store.errors import StoreDamaged, translated
+from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translated
 
 
 class Soundness:
@@ -16,9 +19,12 @@ class Soundness:
     def __init__(self, path: Path) -> None:
         self._path = path
         self.damage: StoreDamaged | None = None
+        self._files = {file: _stat(file) for file in (path, path.with_name(f"{path.name}-wal"))}
 
     def translated(self, error: BaseException) -> BaseException:
         """Return the typed error for a failure, and remember damage."""
+        if isinstance(self.damage, StoreReplaced) and isinstance(error, sqlite3.Error):
+            return self.damage.again()
         told = translated(error, self._path)
         if isinstance(told, StoreDamaged):
             self.found(told)
@@ -33,6 +39,49 @@ class Soundness:
         """Raise StoreDamaged if damage is known."""
         if self.damage is not None:
             raise self.damage.again()
+
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        """Guard a turn of the writer. SQLite itself goes on writing to a file that has lost its name."""
+        self.check()
+        self._compare_files(has_written=False)
+        try:
+            yield
+        finally:
+            self._compare_files(has_written=True)
+
+    def _compare_files(self, *, has_written: bool) -> None:
+        for path, before in self._files.items():
+            now = _stat(path)
+            if before is not None and not _is_same(before, now, has_written=has_written):
+                self.found(error := StoreReplaced(path))
+                raise error
+            self._files[path] = now
+
+    def check_before_opening(self) -> None:
+        """Refuse a further connection to a replaced file, since it would spoil the log of the others."""
+        before, now = self._files[self._path], _stat(self._path)
+        if before is not None and not _is_same(before, now, has_written=True):
+            self.found(StoreReplaced(self._path))
+        if isinstance(self.damage, StoreReplaced):
+            self.check()
+
+
+def _is_same(before: os.stat_result, now: os.stat_result | None, *, has_written: bool) -> bool:
+    if now is None:
+        return False
+    if has_written:
+        # On FAT a file gets another inode when it is emptied or filled.
+        return os.path.samestat(before, now) or bool(before.st_size) != bool(now.st_size)
+    # An earlier copy that was written over the file keeps its inode.
+    return os.path.samestat(before, now) and now.st_size >= before.st_size
+
+
+def _stat(path: Path) -> os.stat_result | None:
+    try:
+        return path.stat()
+    except FileNotFoundError:
+        return None
 
 
 def problem_of(connection: sqlite3.Connection) -> str | None:

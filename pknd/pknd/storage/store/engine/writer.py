@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from pknd.storage.store.engine.soundness import Soundness
+from pknd.storage.store.errors import StoreDamaged
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
@@ -119,7 +120,10 @@ class GroupWriter:
                 try:
                     first = self._jobs.get(timeout=self._idle_after)
                 except queue.Empty:
-                    self._idle_after = self._when_idle()
+                    self._idle_after = None
+                    # The next write reports the error.
+                    with contextlib.suppress(StoreDamaged, OSError), self._soundness.writing():
+                        self._idle_after = self._when_idle()
                     continue
                 if first is None:
                     return
@@ -142,11 +146,11 @@ class GroupWriter:
 
     def _do(self, jobs: list[Job]) -> None:
         try:
-            self._soundness.check()
-            if jobs[0].alone:
-                self._run_alone(jobs[0])
-            else:
-                self._commit_together(jobs)
+            with self._soundness.writing():
+                if jobs[0].alone:
+                    self._run_alone(jobs[0])
+                else:
+                    self._commit_together(jobs)
         except BaseException as error:
             # Any error must reach the waiting callers and leave the thread running.
             for job in jobs:
