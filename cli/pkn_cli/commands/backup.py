@@ -83,6 +83,8 @@ def _change_passphrase(app: App, passphrase: str) -> None:
         app.say("Your recovery words or this passphrase open later backups.")
     else:
         app.say("Only your recovery words open later backups.")
+        if done["words_unseen"]:
+            app.note(f"pkn: write them down, if you have not yet: {typed('identity recovery-words')}")
 
 
 def _asked_passphrase() -> str:

@@ -106,6 +106,8 @@ def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonO
 def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     setting = app.result(Setting, reply)
     app.say(f"{harmless(setting.key)} = {harmless(setting.value)}")
+    for alert in setting.alerts:
+        app.note(f"pkn: {alert.text}; {alert.next}")
     if setting.key == "meaning" and running:
         wait_for_model(app)
     if setting.key == "recognise" and setting.value != recognition.OFF:

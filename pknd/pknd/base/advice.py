@@ -77,6 +77,7 @@ WORDS: Mapping[Step, str] = {
     Step.CHOOSE_NAME: "choose one with `{pkn} up --name NAME`",
     Step.STOP: "`{pkn} down` stops it",
     Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
+    Step.SHOW_WORDS: "`{pkn} identity recovery-words` shows them",
     Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",
     Step.LIST_ALERTS: "`pkn doctor` lists them all",
     Step.SHOW_LOG: "`{pkn} log` shows more; with the setting log_level = debug it shows where",

@@ -181,7 +181,8 @@ class SettingSource(StrEnum):
 class Setting:
     """One setting; values are text as one would type them, `default` says what holds without one.
 
-    `needs_restart`: a changed value counts from the daemon's next start on.
+    `needs_restart`: a changed value counts from the daemon's next start on. `alerts` come only with the
+    reply to a change.
     """
 
     key: str
@@ -190,6 +191,7 @@ class Setting:
     source: SettingSource
     meaning: str
     needs_restart: bool
+    alerts: tuple[Alert, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,6 +79,7 @@ class Step(StrEnum):
     CHOOSE_NAME = "choose-name"  # start the daemon with the name that others see
     STOP = "stop"  # stop the daemon
     RECOVER = "recover"  # enter the 24 recovery words
+    SHOW_WORDS = "show-words"  # see the 24 recovery words
     CHANGE_SETTING = "change-setting"  # give `setting` another value, of the form `value`
     LIST_ALERTS = "list-alerts"  # see all alerts, of which the status names only the first
     SHOW_LOG = "show-log"  # read what the daemon has logged

@@ -30,11 +30,10 @@ from pknd.storage.backup.rotation import add_backup
 from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import (
     known_author,
-    read_backup_passphrase,
     remove_backup_passphrase,
     write_backup_passphrase,
 )
-from pknd.storage.keys.words import are_words_unseen
+from pknd.storage.keys.words import locked_backup_alerts
 from pknd.storage.store.engine.lock import HomeLock
 
 _PROGRESS_EVERY_S = 0.2
@@ -71,15 +70,17 @@ def main() -> int:
                 random_bytes=machine.random_bytes,
                 progress=_Progress(),
             )
-            keys = Home(folder).keys
-            is_locked = are_words_unseen(folder, keys) and read_backup_passphrase(keys) is None
-            _say("result", asdict(made) | {"words_unseen": is_locked})
+            _say("result", asdict(made) | _words_unseen(Home(folder)))
         else:
-            _say("result", {"passphrase": _set_passphrase(Home(folder))})
+            _say("result", {"passphrase": _set_passphrase(Home(folder))} | _words_unseen(Home(folder)))
     except (DomainError, OSError, sqlite3.Error) as error:
         _say("error", _told(error))
         return 1
     return 0
+
+
+def _words_unseen(home: Home) -> dict[str, bool]:
+    return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys))}
 
 
 def _restore(home: Home, given: argparse.Namespace) -> dict[str, object]:

@@ -43,11 +43,11 @@ class NightlyBackups:
         return NightlyBackup(folder, made, self._problem.line() if self._problem else None)
 
     async def alerts(self) -> list[Alert]:
-        """Tell of a last backup that lacks files, also one made by hand, and of a failed one."""
+        """Tell of a last backup that lacks files, also one made by hand, and of failed or locked ones."""
         found = await asyncio.to_thread(lacking_alerts, self._env.home)
         if (error := self._problem) is not None:
             found.append(Alert("backup", f"the nightly backup failed: {error}", error.hint or "see the log"))
-        return found
+        return [*found, *await self._config.backup_alerts()]
 
     async def run(self) -> None:
         """Make the backups that are due, as long as the daemon runs."""

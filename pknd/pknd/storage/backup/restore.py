@@ -30,11 +30,11 @@ from pknd.storage.backup.envelope import (
 from pknd.storage.backup.other_system import adopt_paths
 from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
-from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, seed_of_words
-from pknd.storage.store.engine.database import DATABASE_NAME, owner_of
-from pknd.storage.store.engine.readers import open_reader
+from pknd.storage.keys.secrets import KEY_FILES, known_author, read_author_seed
+from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, note_words_typed, seed_of_words
+from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, uri_of
 from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.source_files import copy_retracted
 
 _FILE = 1
@@ -81,6 +81,7 @@ def restore(
     unpacked = home.folder / UNPACKED_NAME
     done = unpack_backup(home, source, unpacked, secret=secret, replace=replace, now=now, progress=progress)
     aside = put_home_in_place(home.folder, now=now)
+    note_words_typed(home.folder, secret, known_author(home.keys))
     beside = incomplete_name(source)
     newer = str(beside) if beside.is_file() and beside.stat().st_mtime > done.made / 1000 else None
     return Restored(
@@ -111,6 +112,7 @@ def unpack_backup(
             _unpack(
                 OpeningReader(file, header, key), unpacked, lambda: progress(file.tell(), size, "restoring")
             )
+            _check_version(unpacked)
             dropped = adopt_paths(Home(unpacked))
             items = _take_in_files(unpacked, header)
             trusted = _pause_sharing(unpacked, header, now)
@@ -184,6 +186,13 @@ def _belongs(name: str) -> bool:
     return False
 
 
+def _check_version(folder: Path) -> None:
+    with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as db:
+        if db.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
+            problem = "this backup was made by a newer version of pkn"
+            raise DomainError("store-too-new", problem, "update pkn, or choose an earlier backup")
+
+
 def _take_in_files(folder: Path, header: Header) -> int:
     """Keep the contents of files that do not lie in their places any more; how many own items there are."""
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
@@ -224,15 +233,15 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
 
 def _keep_retracted(home: Home, folder: Path, header: Header) -> None:
     """Take over which files the replaced home has retracted, or they would look new."""
-    # Damage is a usual reason for a restore. The review warns of such files in any case.
-    with contextlib.suppress(sqlite3.DatabaseError):
-        if home.database.exists() and owner_of(home.database) == header.author:
-            with (
-                contextlib.closing(open_reader(home.database)) as old,
-                contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as new,
-                new,
-            ):
-                copy_retracted(old, new)
+    # The old database may be missing, damaged or newer. The review warns of such files in any case.
+    with (
+        contextlib.suppress(sqlite3.DatabaseError),
+        contextlib.closing(sqlite3.connect(uri_of(home.database), uri=True)) as old,
+        contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as new,
+        new,
+    ):
+        if OWNER.get(old) == header.author:
+            copy_retracted(old, new)
 
 
 def _block_name(cid: bytes) -> str:

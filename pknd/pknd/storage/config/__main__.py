@@ -36,7 +36,7 @@ def main(arguments: Sequence[str]) -> int:
         return _refused(error)
     except OSError as error:
         return _refused(DomainError("system", f"{error.filename}: {error.strerror}", "check its owner"))
-    print(json.dumps(to_json(reply)))
+    print(json.dumps(all_in_words(to_json(reply))))
     return 0
 
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 
-from pkn_protocol.control.status import Setting, Settings, SettingSource
+from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
 from pknd.base.disk import (
     replace_file,
 )
@@ -21,6 +22,8 @@ from pknd.storage.config.settings import (
     read_file,
     shown_value,
 )
+from pknd.storage.home import Home
+from pknd.storage.keys.words import locked_backup_alerts
 
 OnChange = Callable[[Config], Awaitable[None]]
 
@@ -60,7 +63,14 @@ class ConfigFile:
             DomainError: there is no such setting, it cannot have this value, or the file was spoilt.
         """
         typed = parse_value(key, value)
-        return await self._change(key, typed)
+        changed = await self._change(key, typed)
+        return replace(changed, alerts=await self.backup_alerts()) if key == "backup_folder" else changed
+
+    async def backup_alerts(self) -> tuple[Alert, ...]:
+        if self.config.backup_folder is None:
+            return ()
+        home = Home(self._path.parent)
+        return tuple(await asyncio.to_thread(locked_backup_alerts, home.folder, home.keys))
 
     async def unset(self, key: str) -> Setting:
         """Put one setting back to its default, as `set`."""

@@ -202,6 +202,10 @@ def read_device_key(folder: Path) -> Ed25519Key | None:
     return Ed25519Key.from_seed(_read(path)) if path.exists() else None
 
 
+def has_backup_passphrase(folder: Path) -> bool:
+    return (folder / _BACKUP_PASSPHRASE).exists()
+
+
 def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:
     """Salt and public key of the passphrase that opens backups too; the passphrase itself is nowhere."""
     try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from difflib import get_close_matches
 from functools import cache
 from hashlib import blake2b
@@ -9,10 +10,13 @@ from pathlib import Path
 
 from mnemonic import Mnemonic
 
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
-from pknd.storage.keys.secrets import read_author_seed
+from pknd.storage.keys.secrets import has_backup_passphrase, read_author_seed
 
 _SHOWN = "words-shown"
 """Note in the home that the user has seen the recovery words, without which a backup is useless."""
@@ -105,6 +109,21 @@ def note_words_shown(home: Path) -> None:
     replace_file(home / _SHOWN, b"")
 
 
+def note_words_typed(home: Path, secret: str, author: AuthorId | None) -> None:
+    """Words that were typed are on paper. A passphrase or an invitation does not show that."""
+    with suppress(DomainError):
+        if Ed25519Key.from_seed(seed_of_words(secret)).public == author:
+            note_words_shown(home)
+
+
 def are_words_unseen(home: Path, keys: Path) -> bool:
     """Tell whether this disk may have the only copy of the words."""
     return not (home / _SHOWN).exists() and read_author_seed(keys) is not None
+
+
+def locked_backup_alerts(home: Path, keys: Path) -> list[Alert]:
+    """Warn if nothing outside this disk may open a backup."""
+    if has_backup_passphrase(keys) or not are_words_unseen(home, keys):
+        return []
+    text = "only your recovery words open your backups, and they were not shown on this computer"
+    return [Alert("backup-words", text, Notice("write them down", NextStep(Step.SHOW_WORDS)))]

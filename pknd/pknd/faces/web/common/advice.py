@@ -44,6 +44,7 @@ WAYS: Mapping[Step, Way] = {
     Step.NAME_PERSON: Way("See the people around you", "/people"),
     Step.BLOCK_PERSON: Way("See this person", "/people/{person}"),
     Step.UNBLOCK_PERSON: Way("See this person", "/people/{person}"),
+    Step.SHOW_WORDS: Way("See your recovery words", "/machine#recovery"),
     Step.REVIEW: Way("See what waits", "/review"),
     Step.FOLLOW_CONTINUATION: Way("See your teams", "/circles"),
     Step.CONTINUE_CIRCLE: Way("Continue the team", "/circles?back={circle}#back"),

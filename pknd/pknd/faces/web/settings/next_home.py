@@ -12,7 +12,6 @@ import shutil
 import sqlite3
 import tempfile
 from collections.abc import AsyncIterator, Callable
-from contextlib import suppress
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
@@ -32,7 +31,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import joining_seed, keep_joining_seed, known_author, recover_keys
-from pknd.storage.keys.words import RECOVERY_WORDS, note_words_shown, seed_of_words
+from pknd.storage.keys.words import RECOVERY_WORDS, note_words_typed, seed_of_words
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORED, WEB_SECRET
 from pknd.storage.store.store import Store
 
@@ -162,10 +161,7 @@ class NextHome:
             self._note_progress(0, 0, "starting")
             author = known_author(home.keys)
             mark_as_next(env.home, home.folder, now=env.now())
-            # Words that were typed are on paper. A passphrase or an invitation does not show that.
-            with suppress(DomainError):
-                if Ed25519Key.from_seed(seed_of_words(wanted.secret)).public == author:
-                    note_words_shown(env.home)
+            note_words_typed(env.home, wanted.secret, author)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
 
