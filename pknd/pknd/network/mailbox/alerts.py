@@ -95,7 +95,8 @@ def mailbox_alerts(
     elif state.unconfirmed:
         yield Alert(
             "mailbox-unconfirmed",
-            f'an admin has changed {mailbox} ({state.hint}), so confirm its place "{state.address}"',
+            f"an admin has changed {mailbox} ({state.hint}), and their newer files are not in"
+            f' "{state.address}"; ask them, then confirm that place or name the new one',
             Notice("", NextStep(Step.NAME_MAILBOX, {"circle": state.name})),
         )
     elif state.unreadable and not saved.problem:
