@@ -13,7 +13,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest
 from tests.support.authoring import seen
 from tests.support.inside import Inside
-from tests.support.machines import befriend
+from tests.support.machines import befriend, meet
 from tests.support.settling import settle
 
 CIRCLE = "aero"
@@ -47,6 +47,27 @@ async def wiki(folder: Path, *names: str) -> AsyncIterator[list[Member]]:
         await people[0].daemon.social.circles.new(CIRCLE, CircleRequest(people=names[1:]))
         await settle()
         yield people
+
+
+@asynccontextmanager
+async def unaware_of(act, people, *away):
+    """Let the admin act while some members are away, and let those work before they hear of it."""
+    others = [person for person in people if person not in away]
+    await settle()
+    for person in away:
+        await person.stop()
+    await act
+    await settle()
+    for person in others:
+        await person.stop()
+    for person in away:
+        await person.start()
+    yield
+    for person in others:
+        await person.start()
+    for person in people[1:]:
+        await meet(person, people[0])
+    await settle()
 
 
 async def page(person: Inside, text: str, kind: Kind = Kind.PAGE) -> str:

@@ -234,6 +234,8 @@ class Items:
             named = await self._env.store.read(lambda db: find_record(db, ref))
             change = await self.attaching.from_disk(named, request)
         # `is_suggested` marks a reader's suggestion that the user has accepted.
+        if not is_suggested:
+            change = await self.attaching.from_draft(ref, change)
         published = await self._edit(
             ref, replace(change.request, files_in=None), request.path, shared, is_suggested=is_suggested
         )

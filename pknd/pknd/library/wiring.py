@@ -9,6 +9,7 @@ from pknd.base.tasks import Loop
 from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
+from pknd.library.audience_changes.missed_notices import MissedNotices
 from pknd.library.audience_changes.notebook import Notebook
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
@@ -173,6 +174,7 @@ class LibraryWing:
             "misread": self.misread.run,
             "web pages": partial(convert_web_pages, env, publisher),
             "joins": partial(Joins(env, publisher).run, sync),
+            "missed notices": partial(MissedNotices(env, publisher, items.erasing).run, sync.caught_up),
             "kept words": partial(KeptWords(env, publisher, items.retracting).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "drafts": Sweeping(env, publisher, items, self.live, self.drafts).run,

@@ -43,7 +43,7 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[UnsignedVersion]
     if not sections:
         return files
     text = "\n\n".join(one.rstrip("\n") for one in (_origin(words.lost[-1], words, people), *sections)) + "\n"
-    title = _title(words.title("\n".join((*texts, lines))), words.item)
+    title = kept_title(words.title("\n".join((*texts, lines))), words.item)
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     parts = bytes([bool(texts), bool(lines), bool(hidden)])
@@ -55,7 +55,7 @@ def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Unsign
     """Draft a private note that saves the user's unpublished typing when a page is moved or erased."""
     origin = "> You had not published these words when their page was moved or had text erased."
     text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
-    title = _title(title, item)
+    title = kept_title(title, item)
     captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(
         handle=_handle([item, text.encode()])
@@ -77,13 +77,13 @@ def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
 
 def _file(words: ErasedWords, version: Record) -> UnsignedVersion:
     body = body_of(version)
-    title = _title(words.own_field(version, body.title), words.item)
+    title = kept_title(words.own_field(version, body.title), words.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     captured = Captured(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
     return UnsignedVersion(captured, PRIVATE, same_as=version).stating(handle=_handle([version.id]))
 
 
-def _title(title: str | None, item: Cid) -> str:
+def kept_title(title: str | None, item: Cid) -> str:
     return (
         clipped(title or f"Your words from erased item {cid_text(item)[-6:]}", TITLE_BYTES - len(_MARK))
         + _MARK

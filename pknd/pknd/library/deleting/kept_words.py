@@ -9,13 +9,11 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from functools import partial
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 from pknd.base import log
-from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import kept_signatures
 from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.deleting.kept_drafts import kept_drafts
@@ -140,10 +138,7 @@ class KeptWords:
 
         await self._publisher.commit(made, plan.premise, along=finish)
         for file in plan.stranded:
-            records, _, kept = await self._retracting.withdrawal([file])
-            if kept:
-                raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept.popitem()[1].note}")
-            await self._publisher.commit(records)
+            await self._retracting.withdraw(file)
 
     def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan | None:
         keys, saved = self._env.keys, saved_records(db, item)

@@ -8,22 +8,26 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.live.drafts import Content
 from pkn_protocol.pages.history import History, body_of, merged_type
-from pkn_protocol.pages.missed import find_missed_edits
+from pkn_protocol.pages.missed import MissedEdit, find_missed_edits
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of, inserted, read_insertions
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
+from pknd.formats.capture.syntax.links import links_of
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.plans import is_joint
+from pknd.library.links.tables import targets_in
 from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
 from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.uploads import with_ids
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -93,17 +97,25 @@ class MissedEdits:
             missed = new = (self._lost.keys() & history.versions.keys()) - self._seen
         else:
             missed, new = set(self.state.late), {held.record.id for held in late_versions(db, undrafted=True)}
-        drafts = []
-        for edit in find_missed_edits(history, missed, self._seen, keys.author, keys.device):
-            if edit.head in new and (present := self._content([edit.head])) is not None:
-                level = level_of(db, self.state, [edit.head]) if self.state.late else 0
-                base = Base(self.state.item, edit.bases, level, self._content(edit.bases))
-                drafts.append(
-                    PrivateDraft(
-                        cid_text(edit.head), base, present, self._env.now(), Cause.LATE, edit.versions
-                    )
-                )
-        return drafts
+        edits = find_missed_edits(history, missed, self._seen, keys.author, keys.device)
+        return [draft for edit in edits if edit.head in new and (draft := self.draft_of(edit))]
+
+    def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
+        """Make the draft of an edit, unless that is no text."""
+        db, start = self._db, self._content(edit.bases)
+        if (present := self._content([edit.head])) is None:
+            return None
+        # The version's table of links goes with it, so the text must name its new attachments by id.
+        known = set(links_of(start.text if start else ""))
+        files = {
+            link.removeprefix("[[").removesuffix("]]").partition("|")[0]: cid_text(file)
+            for link, file in targets_in(db, self._history.versions[edit.head], present.text).items()
+            if link not in known and state_of(db, file).is_attached
+        }
+        level = level_of(db, self.state, [edit.head]) if self.state.late else 0
+        base = Base(self.state.item, edit.bases, level, start)
+        present = replace(present, text=with_ids(present.text, files))
+        return PrivateDraft(cid_text(edit.head), base, present, self._env.now(), Cause.LATE, edit.versions)
 
     def find_safe(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
         """Select the user's deleted records that need no private copy."""
@@ -120,7 +132,7 @@ class MissedEdits:
 
     def find_stranded(self, people: PeopleView) -> list[Attachment]:
         """List the files that only missed edits show, if the user has lost their page."""
-        # A draft of the successor still needs its files.
+        # The files of a draft of the successor are made private with that draft.
         if self._successor is not None or not (self.state.ended or self.has_moved):
             return []
         db, versions = self._db, self._history.versions

@@ -187,6 +187,13 @@ class Retracting:
         items, view = [one.item for one in planned], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
+    async def withdraw(self, attachment: Attachment, along: Along | None = None) -> None:
+        """Carry out the plan for one attachment. Raises DomainError if it has to stay."""
+        records, _, kept = await self.withdrawal([attachment])
+        if kept:
+            raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept.popitem()[1].note}")
+        await self._publisher.commit(records, along=along)
+
     async def withdrawal(
         self, attachments: Sequence[Attachment]
     ) -> tuple[list[Made | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:

@@ -7,6 +7,7 @@ from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.live.batches import covers
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -15,11 +16,16 @@ from pknd.library.drafts.listing import unsaved_trees
 from pknd.library.drafts.own_words import keep_words, typed_in_trees
 from pknd.library.drafts.rebasing import Fate
 from pknd.library.drafts.service import Drafts, Outcome
+from pknd.library.editing.stranded_files import stranded_files
 from pknd.library.items import Items
 from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
 from pknd.library.live.point import needed_trees, point_of
 from pknd.library.live.service import Live
+from pknd.library.publishing.attachments import Attachment
+from pknd.library.publishing.premises import no_new_links, same_heads
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.versions.item_text import held_versions
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored
 from pknd.storage.store.changes import Topic
@@ -57,6 +63,7 @@ class Sweeping:
                 async with self._live.door, self._drafts.turn:
                     await self._sweep_trees(item)
                     await self._drafts.recount(item)
+                await self._withdraw_stranded(item)
                 await self._sweep_files(item)
             wakeup = changed if names or items else begun
             await wakeup.wait(min(self._waits, default=None), gather=_GATHER_SECONDS)
@@ -127,6 +134,30 @@ class Sweeping:
                 await keep_words(self._env, self._publisher, item, typed, delete)
             else:
                 self._waits.append(ARRIVAL_SECONDS)
+
+    async def _withdraw_stranded(self, item: Cid) -> None:
+        """Make the files of a moved page's draft private. Its publication copies them for the new readers."""
+
+        def read(db: sqlite3.Connection) -> list[Attachment]:
+            files = {file.item: file for file in stranded_files(db, item, self._env.keys.author).values()}
+            return [
+                Attachment(
+                    held, body_of(held.record), PRIVATE, premises=(same_heads(file), no_new_links(db, cid))
+                )
+                for cid, file in files.items()
+                if file.audience != PRIVATE and cid not in self._stuck
+                for held in held_versions(db, file.heads)
+            ]
+
+        for attachment in await self._env.store.read(read):
+            file = attachment.held.record.item_id
+            try:
+                await self._items.retracting.withdraw(
+                    attachment, partial(stored.forget_early_file, file=file)
+                )
+            except DomainError as error:
+                log.failure("draft.file_stays", error)
+                self._stuck.add(file)
 
     async def _sweep_files(self, item: Cid) -> None:
         """Take back the files that were shared in the editor, and that no version or draft shows."""

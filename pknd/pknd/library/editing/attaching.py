@@ -25,13 +25,14 @@ from pknd.base.services import Upload
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
+from pknd.library.editing.stranded_files import stranded_files
 from pknd.library.links.targets import local_hrefs, named_item
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.premises import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
 from pknd.library.publishing.web_pages import WebPage
-from pknd.library.references import find_item, find_with_state
+from pknd.library.references import find_item, find_record, find_with_state
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
 from pknd.library.sources.publish import Unchanged, prepare
@@ -142,6 +143,21 @@ class Attaching:
         if items:
             request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
         return WithFiles(request, tuple(uploads), tuple(notes))
+
+    async def from_draft(self, ref: str, change: WithFiles) -> WithFiles:
+        """Give a moved page's readers the files that the user attached before she heard of the move."""
+        if "pkn:" not in (text := change.request.text or ""):
+            return change
+        me = self._publisher.people.me
+        files = await self._store.read(lambda db: stranded_files(db, find_record(db, ref).record.item_id, me))
+        if not files:
+            return change
+        shown = await asyncio.to_thread(lambda: names_in(without_comments(text, "text/markdown")))
+        uploads = {link: await self._copy(cid_text(files[link].item), ref) for link in files.keys() & shown}
+        text = await asyncio.to_thread(with_ids, text, {link: copy.item for link, copy in uploads.items()})
+        return WithFiles(
+            replace(change.request, text=text), (*change.uploads, *uploads.values()), change.notes
+        )
 
     async def from_friend(
         self, suggested: Suggested, before: ItemText, request: EditRequest, *, waits: bool

@@ -46,6 +46,8 @@ class Topic(IntEnum):
     FEEDS = auto()
     KEPT = auto()
     """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
+    NOTICES = auto()
+    """Another machine has moved an item that this one has edited."""
     DRAFTS = auto()
     """A draft has begun or ended, or has lost words by an erasure."""
     OWN_STATE = auto()
@@ -96,6 +98,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "INSERT ON record WHEN new.audience = 'private' AND new.item = new.id"
         " AND EXISTS (SELECT 1 FROM kept_copy)",
     ),
+    Topic.NOTICES: ("INSERT ON unchecked_notice",),
     Topic.DRAFTS: (
         "INSERT ON private_draft",
         "DELETE ON private_draft",

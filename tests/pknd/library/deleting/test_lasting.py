@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -32,31 +31,10 @@ from tests.support.inside import until_so
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, change, drafts, page, wiki
+from tests.support.wiki import CIRCLE, change, drafts, page, unaware_of, wiki
 
 TEXT = "# Router\n\nThe key is qqsesame7.\n\nAsk at the desk.\n\n- [ ] Check\n"
 MOVE = ReadersRequest("board", confirmed=True, others=True)
-
-
-@asynccontextmanager
-async def unaware_of(act, people, *away):
-    """Let the admin act while some members are away, and let those work before they hear of it."""
-    others = [person for person in people if person not in away]
-    await settle()
-    for person in away:
-        await person.stop()
-    await act
-    await settle()
-    for person in others:
-        await person.stop()
-    for person in away:
-        await person.start()
-    yield
-    for person in others:
-        await person.start()
-    for person in people[1:]:
-        await meet(person, people[0])
-    await settle()
 
 
 async def erase_words(admin, words="qqsesame7"):
@@ -337,7 +315,7 @@ async def test_a_followed_folder_brings_back_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp_path: Path) -> None:
+async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
         ann, ben, cy = people
         await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
@@ -357,7 +335,8 @@ async def test_a_file_that_was_attached_offline_goes_unless_a_draft_needs_it(tmp
                 await change(person, item, "Check", f"Check ![chart](pkn:{files[person.name]})")
 
         assert (await seen(ben.daemon, files["Ben"])).audience == "private"
-        assert (await seen(ann.daemon, files["Cy"])).audience == CIRCLE
+        await refused(seen(ann.daemon, files["Cy"]), ErrorCode.RETRACTED)
+        assert (await seen(cy.daemon, files["Cy"])).audience == "private"
         assert not await ann.env.store.read(lambda db: get(db, parse_cid(files["Ben"])))
 
 

@@ -114,6 +114,20 @@ def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
     return None if row is None else decode_record(row[0])
 
 
+def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
+    """List the notices that may have missed an edit of this machine."""
+    return [
+        cid
+        for (cid,) in db.execute("SELECT id FROM unchecked_notice CROSS JOIN record ON record.rowid = record")
+    ]
+
+
+def forget_notice(db: sqlite3.Connection, notice: Cid) -> None:
+    db.execute(
+        "DELETE FROM unchecked_notice WHERE record = (SELECT rowid FROM record WHERE id = ?)", (notice,)
+    )
+
+
 def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
     """Point an old item's source files at its replacement, whichever machine changed the audience."""
     if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := new_item_of(db, old)):

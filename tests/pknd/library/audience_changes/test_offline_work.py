@@ -1,0 +1,136 @@
+"""Work that missed a change of audience stays its writer's, until she publishes it for the new readers."""
+
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest
+from tests.support.apart import Apart, awake, visit
+from tests.support.audience_changes import PICTURE, change_audience, imported, lists
+from tests.support.authoring import seen, text_of
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join, meet
+from tests.support.recognition import publish, recording
+from tests.support.settling import settle
+from tests.support.sharing import rows
+from tests.support.wiki import CIRCLE, change, drafts, page, unaware_of, wiki
+
+pytestmark = pytest.mark.slow
+TEXT = "# Router\n\nAsk at the desk.\n\nIt is blue.\n\nThe end.\n"
+
+
+async def is_told(person: Inside) -> bool:
+    return "missed-edit" in [alert.code for alert in await person.daemon.faces.report.alerts()]
+
+
+def files(person: Inside) -> set[str]:
+    pictures = "SELECT record FROM item_state WHERE picture"
+    found = rows(person, f"SELECT audience FROM record WHERE rowid IN ({pictures})")
+    return {str(audience).rpartition("/")[2] for (audience,) in found}
+
+
+@pytest.mark.parametrize(("to", "is_joint"), [("board", False), ("board", True), ("public", True)])
+async def test_an_edit_and_its_picture_wait_in_a_draft_and_then_reach_the_new_readers(tmp_path, to, is_joint):
+    (tmp_path / "plan.svg").write_text(PICTURE)
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
+        item = await page(ann, TEXT)
+        if is_joint:
+            await change(cy, item, "blue", "green")
+        async with unaware_of(change_audience(ann.daemon, item, to, others=to == "board"), people, cy):
+            await change(cy, item, "desk", "counter")
+            await cy.daemon.library.items.edit(
+                item, EditRequest(append="![](plan.svg)", files_in=str(tmp_path))
+            )
+        await lists(ben.daemon, *["Router:public"] * (to == "public"))
+        assert (files(ann), files(ben), files(cy)) == (set(), set(), {"private"})
+        [draft] = await drafts(cy)
+        assert draft.item and draft.audience == to and await is_told(cy)
+        assert "counter" not in str(await text_of(ann.daemon, draft.item))
+
+        await cy.daemon.library.items.edit(draft.item, EditRequest(text=draft.text))
+        await settle()
+        shown = await seen(ann.daemon, draft.item)
+        assert "counter" in str(shown.text) and [link.name for link in shown.linked] == ["plan.svg"]
+        assert bool(files(ben)) == (to != "board")
+
+
+async def test_two_colleagues_who_built_on_each_other_both_keep_their_work(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        item = await page(ann, TEXT)
+        async with unaware_of(change_audience(ann.daemon, item, "public"), people, ben, cy):
+            await change(ben, item, "desk", "counter")
+            await meet(ben, cy)
+            await settle()
+            await change(cy, item, "blue", "red")
+            await settle()
+        for person, word in ((ben, "counter"), (cy, "red")):
+            await lists(person.daemon, "Router:public")
+            [draft] = await drafts(person)
+            assert word in str(draft.text) and "<<<" not in str(draft.text)
+
+
+async def test_an_edit_that_the_move_has_seen_stays_in_the_history(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        item = await page(ann, TEXT)
+        await change(ben, item, "desk", "counter")
+        await settle()
+        await change_audience(ann.daemon, item, "public")
+        await settle(15)
+        assert not await drafts(ben) and not rows(ben, "SELECT 1 FROM record WHERE kind = 'drop'")
+
+
+async def test_a_mailbox_carries_the_taking_back_to_a_team_that_lacks_the_new_item(tmp_path):
+    ann, ben = await Apart(tmp_path, "Ann", "Ben").found()
+    async with awake(ann):
+        item = await page(ann, TEXT)
+    await visit(ben)
+    async with awake(ann):
+        await change_audience(ann.daemon, item, "public")
+    (tmp_path / "drive").rename(tmp_path / "away")
+    async with awake(ben):
+        await change(ben, item, "desk", "counter")
+    (tmp_path / "away").rename(tmp_path / "drive")
+    await visit(ben, seconds=20)
+    async with awake(ben):
+        await lists(ben.daemon, "Router (kept):private")
+        assert "counter" in str(await text_of(ben.daemon, "Router (kept)"))
+        assert "kept-after-move" in [
+            line.event for line in (await ben.daemon.library.news.news(limit=9, bundled=True)).lines
+        ]
+    async with awake(ann):
+        await lists(ann.daemon, "Router:public")
+
+
+async def test_a_second_computer_keeps_its_imported_edit_and_its_new_file(tmp_path):
+    desk, vault = Inside("Ann", tmp_path), tmp_path / "vault"
+    async with desk.running():
+        await join(laptop := another_machine(desk), desk)
+        talk = await publish(desk, first := recording(tmp_path), "private")
+        async with laptop.running():
+            await meet(laptop, desk)
+            await imported(laptop.daemon, vault, "private", router_md=TEXT)
+            await settle()
+        for item in ("Router", talk):
+            await change_audience(desk.daemon, item, "trusted")
+    async with laptop.running():
+        await imported(
+            laptop.daemon, vault, "private", router_md=f"{TEXT}\n![[plan.svg]]\n", plan_svg=PICTURE
+        )
+        await laptop.daemon.library.items.edit(talk, EditRequest(path=str(recording(tmp_path)), title="Talk"))
+        async with desk.running():
+            await meet(laptop, desk)
+            await lists(
+                desk.daemon,
+                "Router:trusted",
+                f"{first.name}:trusted",
+                "Talk (kept):private",
+                "plan.svg:private",
+            )
+            [draft] = await drafts(laptop)
+            await laptop.daemon.library.items.edit("Router", EditRequest(text=draft.text))
+            await settle()
+            assert files(desk) == {"private", "trusted"}
