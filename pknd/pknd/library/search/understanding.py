@@ -195,12 +195,19 @@ def understand(
         unknown = [word for word in unknown_words(wider, index) if word in unknown]
     # More unknown words are another language or subject, and no slips.
     corrects = not as_typed and len(unknown) <= MOST_WORDS
-    meant = suggestions(db, index, query, unknown, langs, wanted, text_of) if corrects or suggests else []
+    sought = unknown if suggests else _possible_slips(query, unknown) if corrects else []
+    meant = suggestions(db, index, query, sought, langs, wanted, text_of)
     corrected = _mistyped(query, meant) if corrects else ()
     for one in corrected:
         more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
         query, wider = query.also_matching(*more), wider and wider.also_matching(*more)
     return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected, wider, unknown)
+
+
+def _possible_slips(query: Query, unknown: Sequence[str]) -> list[str]:
+    """Leave out the words that are never corrected. Seeking their spellings would double an answer's cost."""
+    free = {term.word for term in query.unquoted}.intersection(unknown)
+    return [word for word in unknown if word in free and not dictionary.right_words([word], "en")]
 
 
 def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:
