@@ -90,7 +90,11 @@ _CONNECTION = (
         f"; {budget.MAX_COLLEAGUE_NODES} more nodes for colleagues",
         "read as this",
     ),
-    ("a record's `time` ahead of the clock", f"{MOST_AHEAD_MS // 60_000} min", "hidden until then"),
+    (
+        "a record's `time` ahead of the clock",
+        f"{MOST_AHEAD_MS // 60_000} min",
+        "hidden until then; an edited item stays",
+    ),
     ("a record's `time` far ahead", f"{REFUSED_AHEAD_MS // HOUR_MS} h", "`refused`"),
 )
 

@@ -20,7 +20,7 @@ from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.tables import print_fields
 from pkn_cli.service.manager import installed
-from pkn_protocol.control.status import NEWER_RELEASE, STATUS, NightlyBackup, Recovered
+from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
 _WEEK_SECONDS = 7 * 86_400
 
@@ -53,7 +53,7 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("fingerprint", harmless(about.fingerprint)),
             ("recovered", _recovered(about.recovered)),
             ("removed", _removed() if about.removed else ""),
-            ("clock", _clock(about.clock_off_s)),
+            ("clock", _clock(about)),
             ("home", harmless(about.home)),
             ("pknd", f"{harmless(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
             ("starts", _starts(app)),
@@ -128,8 +128,10 @@ def _backup(backup: NightlyBackup | None) -> str:
     return harmless(f"{last}, in {backup.folder}{problem}")
 
 
-def _clock(off_s: int | None) -> str:
-    if off_s is None:
+def _clock(about: Status) -> str:
+    """An older daemon has no alert that names the computer."""
+    off_s = about.clock_off_s
+    if off_s is None or any(alert.code == CLOCK for alert in about.alerts):
         return ""
     side = "ahead of" if off_s > 0 else "behind"
     return f"{span(abs(off_s))} {side} the clocks of your peers; set the date and time of this machine"

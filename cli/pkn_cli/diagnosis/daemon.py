@@ -11,7 +11,7 @@ from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.amounts import count, span
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
-from pkn_protocol.control.status import Status
+from pkn_protocol.control.status import CLOCK, Status
 from pkn_system import system
 from pkn_system.firewall import opening
 
@@ -31,7 +31,8 @@ def state(status: Status) -> Iterator[Finding]:
         yield Finding("database", "it is damaged, and nothing is written any more", typed("repair"))
     else:
         yield Finding("database", count(status.records, "record"))
-    if status.clock_off_s is not None:
+    # An older daemon has no alert that names the computer.
+    if status.clock_off_s is not None and all(alert.code != CLOCK for alert in status.alerts):
         side = "ahead of" if status.clock_off_s > 0 else "behind"
         yield Finding(
             "clock",

@@ -58,7 +58,6 @@ from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.people import device_record
 from pknd.storage.wiring import StorageWing
@@ -84,9 +83,7 @@ class NetworkWing:
         self.late_writes = Tasks(_write_failed)
         """Short writes that nobody waits for. The store finishes them before it closes."""
         self.conduct = Conduct(env, self.late_writes.begin)
-        self.clocks = Clocks(
-            now=env.now, monotonic=env.monotonic, shown=lambda: env.store.changes.tell(Topic.CLOCKS)
-        )
+        self.clocks = Clocks(env, people, channel)
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.changes = changes = ChangeExchange(env, people, channel)
         self.blocks = BlockProvider(env, sync.may_see)
@@ -134,7 +131,7 @@ class NetworkWing:
             reach_holder=partial(reach_holder, reach.meetings),
         )
         self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
-        self.redating = Redating(env, people, channel, self.clocks, sync)
+        self.redating = Redating(env, people, self.clocks, sync)
         self.recovery_writer = RecoveryWriter(env, sync.announce)
         self.invitations = desk = InvitationDesk(
             env,
@@ -175,6 +172,7 @@ class NetworkWing:
                 fetcher,
                 self.mirror,
                 self.retention,
+                self.clocks,
             )
         )
         social.circles = NamedCircles(
@@ -184,6 +182,7 @@ class NetworkWing:
             tell_admins=self.seats.tell,
             ask_for_copies=self.receipts.hurry,
             take_unread=self.mailboxes.take_unread,
+            clock_warnings=self.clocks.refusals,
         )
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
@@ -270,6 +269,10 @@ class NetworkWing:
 
     async def _moved(self, reason: str) -> None:
         log.event("network.changed", reason=reason)
+        if self.clocks.has_jumped():
+            # Both ends of a connection remember the old time, and vouches count by the clock.
+            self.sync.reconnect()
+            await self._social.people.circles_changed(())
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.channel.check_all()
         self.port_mapper.look_again()

@@ -47,6 +47,8 @@ class NightlyBackup:
     problem: str | None = None
 
 
+CLOCK = "clock"
+"""Code of the alert that names a computer whose clock disagrees."""
 NEWER_RELEASE = "newer-release"
 """The code of the alert that a colleague or another own machine has a newer pkn."""
 

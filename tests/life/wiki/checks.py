@@ -14,6 +14,7 @@ _SAME = ("title", "text", "folder", "heads", "shown", "trashed", "tags")
 
 def meet(team: Team) -> None:
     """Start everybody, and wait until no promise is broken."""
+    team.correct_clocks()
     for one in team.members:
         team.start(one)
     broken: list[str] = []

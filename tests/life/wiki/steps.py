@@ -312,7 +312,7 @@ def erase(team: Team, word: str) -> None:
         if seen and seen["item"] == secret.page.id:
             words = all_words(admin, seen)
             secret.was_found |= word in words
-            secret.page.erased_from = secret.page.erased_from or words
+            secret.page.erased_from = secret.page.erased_from or seen["text"] or ""
         secret.is_erased, secret.page.written_at = True, team.step
         ask(admin, "POST", "retract", words=word, circle=CIRCLE)
 

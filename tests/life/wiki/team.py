@@ -13,6 +13,7 @@ from pathlib import Path
 import pkn_client
 from pkn_cli.client import path_of
 from tests.life.wiki.tabs import Tab
+from tests.support.clocks import MINUTE, set_clock
 from tests.support.harness import Node, wait_for
 from tests.support.inside import Inside
 from tests.support.released import ReleasedNode
@@ -117,6 +118,8 @@ class Team:
         self.discarded: set[str] = set()
         self.unshared: dict[str, Node] = {}
         """The discarded lines that no version ever had, with their writers."""
+        self.clock_errors: dict[Node, int] = {}
+        self.skipped_ms = 0
 
     @property
     def peers(self) -> list[Node]:
@@ -137,6 +140,16 @@ class Team:
     def close(self) -> None:
         for one in self.everybody:
             one.kill()
+
+    def set_clock(self, node: Node, error_ms: int) -> None:
+        self.clock_errors[node] = error_ms
+        set_clock(node, self.skipped_ms + error_ms)
+
+    def correct_clocks(self) -> None:
+        """Let half an hour pass too, since work that is minutes ahead keeps its date."""
+        self.skipped_ms += 30 * MINUTE
+        for node in self.clock_errors:
+            self.set_clock(node, 0)
 
     def befriend(self, one: Node) -> None:
         for me, other in ((one, self.admin), (self.admin, one)):

@@ -10,11 +10,18 @@ from pathlib import Path
 import pytest
 
 import pkn_client
-from tests.life.wiki import draft_steps
+from tests.life.wiki import clock_steps, draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
 from tests.life.wiki.sign_off_steps import approve, ask_to_read, delete_signed_text, export_record, sign
-from tests.life.wiki.steps import MEMBER_STEPS, STEPS, begin_page, erase_all_secrets
+from tests.life.wiki.steps import (
+    MEMBER_STEPS,
+    STEPS,
+    begin_page,
+    erase_all_secrets,
+    leave,
+    manage_for_a_while,
+)
 from tests.life.wiki.team import NothingToDo, Team
 from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 
@@ -51,6 +58,8 @@ DRAFT_STEPS = {
 
 def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
     with closing(Team(folder, seed, with_release=with_release)) as team:
+        for one in team.members if clock_steps.misset_clock in steps else ():
+            team.set_clock(one, 0)
         team.begin()
         for one in team.members * 2:
             begin_page(team, one)
@@ -111,3 +120,19 @@ def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int)
     quick = [one for one in STEPS if one not in MEMBER_STEPS]
     steps = [*quick, ask_to_read, sign, *Counter(DRAFT_STEPS).elements()]
     live(tmp_path, seed, steps, with_release=seed % 2 == 0)
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("seed", LONG_SEEDS)
+def test_a_life_with_wrong_clocks(tmp_path: Path, seed: int) -> None:
+    """With odd seeds, a change of roles turns the rosters into a log."""
+    shares = {step: share for step, share in STEPS.items() if step not in (*MEMBER_STEPS, leave)}
+    shares |= {
+        clock_steps.misset_clock: 14,
+        clock_steps.correct_clock: 3,
+        clock_steps.add_under_a_wrong_clock: 1,
+        clock_steps.remove_under_wrong_clocks: 1,
+        manage_for_a_while: seed % 2,
+    }
+    live(tmp_path, seed, list(Counter(shares).elements()), with_release=seed % 2 == 0)

@@ -197,6 +197,13 @@ class Rounds:
         shelf = self._shelf(here)
         if not is_left:
             await self._env.store.write(lambda db: note_members(db, self._env, shelf))
+            covers = [
+                file.cover
+                for file in shelf.current(Kind.RECEIPT)
+                if file.is_sound and file.cover.author != here.me
+            ]
+            if last := max(covers, key=lambda cover: cover.time, default=None):
+                self._around.clocks.posted(team.id, last.time, last.author, last.device)
         await answer_requests(self._around, self._storage, shelf)
         return here
 

@@ -14,6 +14,7 @@ from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
 from pknd.network.invitations.accepting import Joins
 from pknd.network.invitations.joining import Joining
+from pknd.network.peers.clocks import Clocks
 from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.service import Sync
@@ -66,6 +67,7 @@ class Surroundings:
     fetcher: Fetcher
     mirror: ContentMirror
     room: Retention
+    clocks: Clocks
 
 
 def unused_state(view: PeopleView, circle: AnyCircle) -> MailboxState:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Protocol
 
@@ -23,6 +23,7 @@ from pknd.social.circles.shown import shown_circle, with_presence
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.social.teams import known_circle
 
 
@@ -49,9 +50,11 @@ class CircleCommands:
         ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
         # Takes the records that former members left in a circle's mailbox.
         take_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
+        # Names the computers of these people that refuse a change for its date.
+        clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
     ) -> None:
         self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
-        self._take_unread = take_unread
+        self._take_unread, self._clock_warnings = take_unread, clock_warnings
         self._env = env
         self._people = people
 
@@ -105,9 +108,23 @@ class CircleCommands:
         self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
         """Run a function that changes a circle's members. Return the members who were told of the change."""
+
+        def change(db: sqlite3.Connection) -> list[Record] | None:
+            records = work(db, membership(stored(db, circle)))
+            if records and removed_at(db, self._env.keys.author, self._env.keys.device) is not None:
+                raise DomainError(
+                    ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
+                )
+            return records
+
         await self._compare(circle.id)
-        records = await self._env.store.write(lambda db: work(db, membership(stored(db, circle))))
+        records = await self._env.store.write(change)
         return set() if records is None else await self.announce(circle.id, records)
+
+    def delays(self, circle: str) -> list[str]:
+        """Warn of members who refuse a new roster for its date. A team's log has no dates that decide."""
+        view = self._people.view
+        return [] if circle in view.teams else self._clock_warnings(view.members(circle))
 
     async def announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
         await self._people.circles_changed(records)

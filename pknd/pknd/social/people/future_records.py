@@ -18,7 +18,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import (
     ABOUT_KINDS,
@@ -38,11 +38,11 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row, time_of
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.refusals import CORRECTED_KINDS
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.social.circles import epoch_of
-from pknd.storage.store.social.people import device_record
 
 _KINDS = ", ".join(
     f"'{one}'" for one in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
@@ -64,14 +64,18 @@ def future_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid
     return [item for (item,) in rows]
 
 
-def is_clock_behind(db: sqlite3.Connection, env: Environment, others: Collection[AuthorId]) -> bool:
-    """Tell whether this device or other people's records are from the future too. A peer can be as wrong."""
-    latest = env.now() + REFUSED_AHEAD_MS
-    joined = device_record(db, env.keys.device)
-    query = "SELECT 1 FROM record WHERE author = ? AND time > ? LIMIT 1"
-    return (joined is not None and (time_of(db, joined) or 0) > latest) or any(
-        db.execute(query, (one, latest)).fetchone() for one in others
+def replaced_rows(db: sqlite3.Connection, now: int) -> list[int]:
+    """List anybody's records from the future that their author has replaced. A fast clock let them in."""
+    rows = db.execute(
+        "SELECT DISTINCT record.rowid FROM author_total"  # noqa: S608
+        " CROSS JOIN record INDEXED BY record_author USING (author)"
+        " CROSS JOIN replaced ON old = record.id CROSS JOIN record AS copy ON copy.rowid = replaced.record"
+        " WHERE record.time > ? AND copy.author = record.author AND copy.kind = record.kind"
+        " AND copy.understood AND (copy.kind IN ('profile', 'vouch', 'recovery')"
+        f"  OR copy.kind IN {CORRECTED_KINDS} AND copy.time < record.time)",
+        (now + REFUSED_AHEAD_MS,),
     )
+    return [rowid for (rowid,) in rows]
 
 
 def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
@@ -84,7 +88,7 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
         f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN} ORDER BY rowid",  # noqa: S608
         {"me": env.keys.author, "device": env.keys.device, "item": item},
     )
-    writer, latest = _Writer(db, env), env.now() + REFUSED_AHEAD_MS
+    writer, latest = CopyWriter(db, env), env.now() + REFUSED_AHEAD_MS
     copies: dict[Cid, Cid] = {}
     originals: list[Held] = []
     for held in map(held_of_row, rows.fetchall()):
@@ -122,21 +126,21 @@ def _follows(record: Record, copied: Collection[Cid]) -> bool:
     return record.kind not in DELETING_KINDS and any(cid in copied for cid in record.replaces)
 
 
-class _Writer:
+class CopyWriter:
     """Signer of records with rising times, for the readers of their originals."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
         self._db, self._env, self._time = db, env, env.now()
         self.written: list[Record] = []
 
-    def write(self, fields: Record, original: Held) -> Record:
+    def write(self, fields: Record, original: Held, time: int | None = None) -> Record:
         """Sign and store a record with the given fields."""
         env, keys = self._env, self._env.keys
         self._time += 1
         record = sign_record(
             author=keys.author,
             key=keys.device_key,
-            time=self._time,
+            time=time or self._time,
             kind=fields.kind,
             body=fields.body,
             audience=fields.audience,
@@ -181,6 +185,8 @@ def _repeated(old: Record, copies: Mapping[Cid, Cid]) -> Record:
         if old.item is None and name_in(old.audience or "") is not None:
             body = replace(body, owner=old.author)
         return replace(new, body=body, item=old.item_id, replaces=(*mapped(old.replaces), old.id)[:REPLACES])
+    if old.kind == PLACE:
+        return replace(new, replaces=(old.id,))
     if isinstance(body, Comment):
         body = replace(body, base=mapped(body.base))
     if isinstance(body, Comment | Rating | Tagging | Share):

@@ -91,12 +91,12 @@ def sign_grants(
         nonce=env.random_bytes(NONCE_BYTES),
     )
     replaced = tuple(grant.id for grant in latest_grants(db, env.keys.author, epoch.tag))[-REPLACES:]
-    now = env.now()
+    time = max(env.now(), not_before)
     records = [
         sign_record(
             author=env.keys.author,
             key=env.keys.device_key,
-            time=max(now, not_before),
+            time=time,
             kind="grant",
             body=body,
             replaces=replaced,
@@ -105,7 +105,8 @@ def sign_grants(
         for body in bodies
     ]
     for record in records:
-        ingest(db, record, now=now)
+        # A change of members counts here at once, also if the last roster lies ahead of the clock.
+        ingest(db, record, now=time)
     GRANTED.of(epoch.tag).put(db, b"".join(devices))
     return records
 

@@ -310,12 +310,8 @@ def _visible(now: int) -> tuple[str, list[object]]:
     about, more = _on_visible_item(now)
     # A mention is told once, so it must outlast its version.
     others = f"({_IS_REMARK} OR news.reason = 'mention' OR {IN_JOIN}) AND record.shown AND {about}"
-    events = f"+record.time <= ? AND {_IS_TRUE}"
-    return f"iif(news.event IS NULL, ({items}) OR ({others}), {events})", [
-        *values,
-        *more,
-        now + MOST_AHEAD_MS,
-    ]
+    told = f"iif(news.event IS NULL, ({items}) OR ({others}), {_IS_TRUE})"
+    return f"(+record.time <= ? AND {told})", [now + MOST_AHEAD_MS, *values, *more]
 
 
 def _on_visible_item(now: int) -> tuple[str, list[object]]:

@@ -157,9 +157,11 @@ def _apply(db: sqlite3.Connection, row: Row, near: Collection[AuthorId]) -> Outc
         # but its payload is fetched after an upgrade.
         return Outcome(Status.ADDED, rowid)
     if isinstance(body, Device):
+        # The earliest record is passed on, since releases up to 0.6 refuse one from the future.
         db.execute(
-            "INSERT OR IGNORE INTO device (device, author, record) VALUES (?, ?, ?)",
-            (body.device, record.author, record.id),
+            "INSERT INTO device (device, author, record) VALUES (?1, ?2, ?3) ON CONFLICT (device)"
+            " DO UPDATE SET record = ?3 WHERE ?4 < (SELECT time FROM record WHERE id = device.record)",
+            (body.device, record.author, record.id, record.time),
         )
     elif isinstance(body, DeviceRetraction) and record.audience is None:
         removal = apply_device_retraction(db, rowid, record, body.device)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS, REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
@@ -53,6 +53,11 @@ _SHARED = (
 _ITS_COPY = f"SELECT 1 FROM {COPIES} AND supplied.item = record.item AND supplied.author = record.author"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
+_IS_NO_NEW_ITEM = (
+    f"record.id <> record.item OR record.time <= record.received + {MOST_AHEAD_MS}"  # noqa: S608
+    f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
+)
+"""SQL for heads that show even if they lie ahead: a wrong clock may delay an item, but not hide it again."""
 _BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
 _INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND {_BY_NEIGHBOUR}))"
 """SQL for a stranger's items that a known person has supplied or shared."""
@@ -239,8 +244,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     clauses = [
         VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
-        # An own item may have been written while the clock was ahead.
-        f"(record.time <= ? OR record.author = {OWNER_SQL})",
+        f"(record.time <= ? OR {_IS_NO_NEW_ITEM})",
         _NOT_CARRIED,
         _NO_TWIN,
     ]
@@ -312,16 +316,25 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
 def listed(
     db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
 ) -> list[Held]:
-    """List shown items, newest first. `before` is the previous batch's last (time, row)."""
-    clause, values = filter_clauses(wanted)
-    if before is not None:
-        clause += " AND (record.time, record.rowid) < (?, ?)"
-        values += list(before)
-    rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE {clause} ORDER BY record.time DESC, record.rowid DESC LIMIT ?",  # noqa: S608
-        (*values, limit),
-    )
-    return [held_of_row(row) for row in rows]
+    """List shown items, newest first. `before` is the previous batch's last (time, row).
+
+    Items from over a day ahead come last. A clock that was wrong has let them in.
+    """
+    (clause, values), latest = filter_clauses(wanted), wanted.now + REFUSED_AHEAD_MS
+
+    def read(stretch: str, most: int, cursor: tuple[int, int] | None) -> list[Held]:
+        rest = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
+        rows = db.execute(
+            f"SELECT {COLUMNS} FROM record WHERE {clause} AND {stretch}{rest}"  # noqa: S608
+            " ORDER BY record.time DESC, record.rowid DESC LIMIT ?",
+            (*values, latest, *(cursor or ()), most),
+        )
+        return [held_of_row(row) for row in rows]
+
+    if before is not None and before[0] > latest:
+        return read("record.time > ?", limit, before)
+    found = read("+record.time <= ?", limit, before)
+    return found + read("record.time > ?", limit - len(found), None)
 
 
 def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:

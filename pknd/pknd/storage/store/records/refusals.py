@@ -24,6 +24,8 @@ from pknd.storage.store.records.retract import (
 
 DROPPED = "dropped"
 DEVICE_REMOVED = "its device was removed"
+CORRECTED_KINDS = ("grant", "departure", "place", "relayed", "copies")
+"""A record of these kinds gives way to a copy with an earlier time (SPEC, Records, Corrected times)."""
 
 
 class Status(StrEnum):
@@ -88,7 +90,8 @@ def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> 
         return Outcome(Status.REFUSED, reason="it is for a circle and was not sealed")
     if inner is not None and not isinstance(record.body, Sealed):
         return Outcome(Status.REFUSED, reason="nothing is sealed in it")
-    if record.time > now + REFUSED_AHEAD_MS:
+    # A device's dates decide nothing, and the author key that could correct them may be on paper.
+    if record.time > now + REFUSED_AHEAD_MS and not isinstance(record.body, Device | DeviceRetraction):
         return Outcome(Status.REFUSED, reason=TOO_FAR_AHEAD)
     if record.expires is not None and record.expires <= now:
         return Outcome(Status.REFUSED, reason="expired")
@@ -122,7 +125,18 @@ def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = Non
     return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
 
 
+def _is_corrected(db: sqlite3.Connection, record: Record) -> bool:
+    row = db.execute(
+        "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
+        " WHERE old = ? AND author = ? AND kind = ? AND time < ? AND understood",
+        (record.id, record.author, record.kind, record.time),
+    )
+    return row.fetchone() is not None
+
+
 def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | None:
+    if record.kind in CORRECTED_KINDS and _is_corrected(db, record):
+        return Outcome(Status.REFUSED, reason="its time was corrected")
     if isinstance(record.body, Retraction) or not (record.is_item or record.item is not None):
         return None
     if record.item is None:

@@ -99,6 +99,10 @@ def _read_rosters(db: sqlite3.Connection) -> _Rosters:
     rows = db.execute(
         "SELECT id, secret FROM epoch CROSS JOIN record INDEXED BY record_grant"
         " ON scope = tag AND record.author = epoch.author AND kind = 'grant'"
+        # A copy with an earlier time corrects a roster that a fast clock dated.
+        " WHERE NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS copy ON copy.rowid = replaced.record"
+        "  WHERE old = record.id AND copy.author = record.author AND copy.kind = 'grant'"
+        "  AND copy.time < record.time)"
     ).fetchall()
     ids = {cid for cid, _ in rows}
     earlier = max((one.opened for one in recent), key=lambda one: len(one.keys() & ids), default={})

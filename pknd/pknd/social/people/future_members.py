@@ -1,0 +1,149 @@
+"""Repair of the user's rosters, departures and other records about people that are dated over a day ahead.
+
+Each copy names its original in `replaces`, which then counts nowhere (SPEC, Records, Corrected times).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.invitations.devices import Consent
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.departures import KIND as DEPARTURE
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.membership import Membership, mark
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle, Roster, seal_roster
+from pknd.social.circles.rosters import without, write_roster
+from pknd.social.people.future_records import CopyWriter, NotRepeated
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row, time_of
+from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.settings import OWN_STATE
+from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.people import device_record
+from pknd.storage.store.social.teams import roster_circles
+
+_KINDS = ("profile", "vouch", "grant", DEPARTURE, "relayed", "copies", "recovery")
+# A roster of another own device would outrank this one's copies.
+_FUTURE = (
+    f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = ? AND author = ? AND time > ?"  # noqa: S608
+    " AND understood AND (signer = ? OR kind = 'grant') ORDER BY time, rowid"
+)
+
+
+def future_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str]:
+    """List the kinds that `redate_kind` can repair at `now`, in the order in which peers need them."""
+    keys, latest = env.keys, now + REFUSED_AHEAD_MS
+    first = ["device"] if keys.author_key and has_joined_after(db, keys.device, latest) else []
+    values = (keys.author, latest, keys.device)
+    return first + [kind for kind in _KINDS if db.execute(_FUTURE, (kind, *values)).fetchone()]
+
+
+def has_joined_after(db: sqlite3.Connection, device: DeviceId, time: int) -> bool:
+    joined = device_record(db, device)
+    return joined is not None and (time_of(db, joined) or 0) > time
+
+
+def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Record]:
+    """Replace the user's records of a kind from the future. Return those to send. Raises like `redate`."""
+    keys, now = env.keys, env.now()
+    if kind == "device" and keys.author_key is not None:
+        record = Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)
+        ingest(db, record, now=now)
+        return [record]
+    if kind == "recovery":
+        OWN_STATE.put(db, b"")  # Their writer replaces them.
+        return []
+    latest = now + REFUSED_AHEAD_MS
+    originals = list(map(held_of_row, db.execute(_FUTURE, (kind, keys.author, latest, keys.device))))
+    own = {roster.id: roster for roster in rosters(db) if roster.owner == keys.author and kind == "grant"}
+    kept = [roster for roster in own.values() if roster.time <= latest]
+    writer, copies = CopyWriter(db, env), dict[Cid, Cid]()
+    dates = _Dates(max([now, *(roster.time for roster in kept)]), latest)
+    for held in originals:
+        old, extra = held.record, dict(held.record.extra)
+        if (roster := own.get(old.id)) is not None:
+            extra[ROSTER_FIELD] = _resealed(
+                db, env, roster, dates.of_members(roster, _last_before(db, held, roster, kept))
+            )
+        if kind == DEPARTURE and extra.get("floor") == old.time:
+            extra["floor"] = now
+        replaces = (*(copies.get(cid, cid) for cid in old.replaces), old.id)[-REPLACES:]
+        copies[old.id] = writer.write(
+            replace(old, extra=extra, replaces=replaces), held, dates.of(old.time)
+        ).id
+    remove_records(db, [held.rowid for held in originals])
+    for circle in roster_circles(db, keys.author).values():
+        first = next((held for held in originals if held.scope in circle.epochs), None) if own else None
+        if first and (out := _failed_removals(db, circle, first.rowid)):
+            writer.written += write_roster(db, env, circle.name, without(circle, out), begin=True)
+    return writer.written
+
+
+class _Dates:
+    """New times for those after `latest`. Equal times stay equal, since they join the parts of one act."""
+
+    def __init__(self, start: int, latest: int) -> None:
+        self._start, self._latest = start, latest
+        self._times: dict[int, int] = {}
+        self._joined: dict[tuple[AuthorId, int], int] = {}
+        self._left: dict[tuple[str, bytes], int] = {}
+
+    def of(self, time: int) -> int:
+        return (
+            time if time <= self._latest else self._times.setdefault(time, self._start + len(self._times) + 1)
+        )
+
+    def of_members(self, roster: Roster, known_until: int) -> Membership:
+        """Date each joining as early as it can have been, so that another device's removal outranks it."""
+        left = {who: self.of(time) for who, time in roster.membership.left.items()}
+        self._left |= {(roster.circle, who): time for who, time in left.items()}
+        joined = dict(roster.membership.joined)
+        for person, time in joined.items():
+            if time > self._latest:
+                earliest = max(known_until, self._left.get((roster.circle, mark(person)), 0)) + 1
+                joined[person] = self._joined.setdefault((person, time), earliest)
+        return Membership(joined, left)
+
+
+def _last_before(db: sqlite3.Connection, held: Held, roster: Roster, kept: Sequence[Roster]) -> int:
+    """Find the time of the circle's last rightly dated roster that was stored before this one."""
+    grants = (get(db, other.id) for other in reversed(kept) if other.circle == roster.circle)
+    return next((grant.record.time for grant in grants if grant and grant.rowid < held.rowid), 0)
+
+
+def _resealed(db: sqlite3.Connection, env: Environment, roster: Roster, membership: Membership) -> bytes:
+    if (epoch := epoch_of(db, roster.tag)) is None:
+        raise NotRepeated
+    return seal_roster(
+        roster.name,
+        roster.number,
+        roster.members,
+        owner=roster.owner,
+        epoch=epoch.key,
+        nonce=env.random_bytes(NONCE_BYTES),
+        membership=membership,
+        start=roster.start,
+        names=roster.names,
+        changes=roster.changes,
+    )
+
+
+def _failed_removals(db: sqlite3.Connection, circle: NamedCircle, after_row: int) -> frozenset[AuthorId]:
+    """Find the members whom a release up to 0.6 failed to remove.
+
+    Its store refused the roster, and kept the departure under a key that no roster names.
+    """
+    rows = db.execute(
+        "SELECT scope, block FROM record WHERE kind = ? AND author = ? AND audience = ? AND rowid > ?"
+        " ORDER BY rowid",
+        (DEPARTURE, circle.owner, circle.id, after_row),
+    )
+    last_keys = {decoded(block).extra.get("person"): tag for tag, block in rows}
+    return circle.members & {person for person, tag in last_keys.items() if tag not in circle.epochs}
