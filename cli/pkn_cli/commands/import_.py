@@ -156,7 +156,9 @@ def import_paths(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
         is_placed = planned.moved or planned.continued or request.folder_names is not None
-        if not (planned.imported or planned.feeds or planned.bundles or is_placed):
+        # Only a real import notes that the user was told.
+        tells_once = planned.left and any(file.corrected for file in planned.ignored)
+        if not (planned.imported or planned.feeds or planned.bundles or is_placed or tells_once):
             finish(app, reply, "imported", asking=True, pages=request.pages)
             return
         if planned.imported or planned.feeds or planned.moved or planned.continued:
@@ -307,6 +309,10 @@ def _readers(audience: str) -> str:
     )
 
 
+def _fate(left: LeftItem) -> str:
+    return "left out now" if left.now == "nobody" else f"now for {_readers(left.now)}"
+
+
 def _is_too_wide(left: LeftItem) -> bool:
     if left.too_wide is None:
         # An older daemon does not say.
@@ -447,7 +453,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     _few(
         app,
         [
-            f"{short_path(one.path)} is now for {_readers(one.now)}, but its earlier item is still for "
+            f"{short_path(one.path)} is {_fate(one)}, but its earlier item is still for "
             f"{_readers(one.audience)}; to retract that: {typed(f'retract {item_ref(one.id)}')}"
             for one in left
         ],

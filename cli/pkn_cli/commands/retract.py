@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from unicodedata import normalize
 
 import click
 
@@ -248,7 +249,8 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
 
 def _trashed(item: str, trash: Sequence[ItemSummary]) -> str:
     """Turn a title into a reference. The daemon knows titles only outside the trash."""
-    same = [one.item for one in trash if one.title.casefold() == item.casefold()]
+    title = normalize("NFC", item).casefold()
+    same = [page.item for page in trash if normalize("NFC", page.title).casefold() == title]
     if same[1:]:
         problem = f"{len(same)} pages or files in the trash have the title {item!r}"
         raise Failure(ErrorCode.AMBIGUOUS, problem, f"type a reference from {typed('list --trash')}")

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.feeds import AddFeedRequest
@@ -21,11 +20,12 @@ from pkn_protocol.control.work import (
 )
 from pknd.formats.capture.exports.formats import is_feed_list
 from pknd.library.contents.verifier import Verifier
+from pknd.library.sources.places import canonical
 from pknd.storage.environment import Environment
-from pknd.transfer.exporting.bundle_in import BundleImport, bundles_in
+from pknd.transfer.exporting.bundle_in import BundleImport, is_bundle
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import with_too_wide
+from pknd.transfer.importing.left_behind import tell_too_wide
 from pknd.transfer.importing.uploaded import UploadFolders
 
 
@@ -48,7 +48,8 @@ class LongWork:
 
     async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import bundles, then files and folders. Lists of feeds (OPML) are followed, not kept as files."""
-        found = await asyncio.to_thread(bundles_in, request.paths)
+        unread: dict[Path, OSError] = {}
+        found = await asyncio.to_thread(_select, request.paths, is_bundle, unread)
         done: list[ImportedBundle] = []
         for path in found:
             if request.dry_run:
@@ -64,15 +65,13 @@ class LongWork:
         if not request.paths:
             yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
             return
-        lists = await asyncio.to_thread(lambda: [path for path in request.paths if is_feed_list(Path(path))])
+        lists = await asyncio.to_thread(_select, request.paths, is_feed_list, unread)
         request = replace(request, paths=tuple(path for path in request.paths if path not in lists))
-        async with aclosing(self._importer.run(request)) as steps:
+        async with aclosing(self._importer.run(request, unread=unread)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
-                    add = partial(
-                        with_too_wide, summary=step, roots=request.paths, people=self._importer.people
-                    )
-                    summary = await self._with_feeds(await self._env.store.read(add), lists)
+                    told = await tell_too_wide(self._env.store, step, request.paths, self._importer.people)
+                    summary = await self._with_feeds(told, lists)
                     yield replace(summary, bundles=tuple(done))
                 else:
                     yield step
@@ -88,3 +87,15 @@ class LongWork:
 
     def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
         return self._verifier.run(request)
+
+
+def _select(paths: Sequence[str], test: Callable[[Path], bool], unread: dict[Path, OSError]) -> list[str]:
+    """Select the files that pass a test, and note those that it cannot read; blocking."""
+    found = []
+    for name in dict.fromkeys(paths):
+        try:
+            if Path(name).is_file() and test(Path(name)):
+                found.append(name)
+        except OSError as error:
+            unread[canonical(Path(name))] = error
+    return found

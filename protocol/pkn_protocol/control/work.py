@@ -78,13 +78,15 @@ class IgnoredFile:
     path: str
     note: str
     secret: bool = False
+    corrected: bool = False
+    """Releases up to 0.6 took it. If it is shared, `left` tells that once."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeftItem:
     """The earlier item of a file. It is for `audience`, though its file became one for `now`.
     `id` is the item's. Items that more people have than `now` are told until they are
-    retracted; `now` is `nobody` for a secret that an import leaves out. `widened`: the file's new item has
+    retracted; `now` is `nobody` for a file that an import leaves out. `widened`: the file's new item has
     readers that this one lacks. `too_wide`: this item has readers that the file no longer allows; older
     daemons do not say."""
 

@@ -8,6 +8,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.unreadable import unreadable
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.capture.secrets.files import secret_file
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
@@ -20,7 +21,10 @@ def check_secret(path: str | None, text: str | None, audience: str) -> None:
     found, name = None, "the text"
     if path is not None:
         name = shown(Path(path))
-        found = secret_file(path, Path(path).name)
+        try:
+            found = secret_file(path, Path(path).name)
+        except OSError as error:
+            raise unreadable(Path(path), error) from error
     elif text is not None:
         data = text.encode("utf-8", "replace")
         found = secret_content("text.md", data, lambda: data)

@@ -123,6 +123,7 @@ DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted 
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted
 LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item
+IGNORED_ITEM = Setting("ignored-item:", BYTES)  # by item, empty: the user knows that its file is left out
 STANDALONE_ITEM = Setting("standalone-item:", _flag(b"1"))  # by item: a file published on its own
 WITHDRAWN_ITEM = Setting("withdrawn-item:", BYTES)  # by item, empty: taken from its readers by hand
 SAVED_CONTENT = Setting("saved-content:", JSON)  # by hash and item: audience, item and fingerprint

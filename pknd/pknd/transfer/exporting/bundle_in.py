@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import stat
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
 from dataclasses import field
@@ -21,7 +19,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import is_manifest
 from pkn_protocol.values import dataclass
-from pkn_system import system
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.network.contents.awaited_contents import AwaitedContents
 from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
 from pknd.social.trust.view import CurrentView
@@ -118,21 +116,10 @@ class BundleImport:
         return [(taken, len(records) - len(again)), (await self._take(again, packer), len(again))]
 
 
-def bundles_in(paths: Sequence[str]) -> list[str]:
-    """Find the files that are bundles, by how they begin; blocking."""
-    found = []
-    for path in dict.fromkeys(paths):
-        try:
-            # A pipe is not waited for.
-            descriptor = system.open_descriptor(path)
-        except OSError:
-            continue
-        try:
-            if stat.S_ISREG(os.fstat(descriptor).st_mode) and is_archive(os.read(descriptor, _HEAD_BYTES)):
-                found.append(path)
-        finally:
-            os.close(descriptor)
-    return found
+def is_bundle(path: Path) -> bool:
+    """Tell a bundle by how it begins; blocking. Raises OSError if the file is unreadable."""
+    with open_regular(path) as file:
+        return is_archive(file.read(_HEAD_BYTES))
 
 
 def _opened(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:

@@ -16,7 +16,7 @@ _PLAIN = re.compile(rb"[a-z0-9]+")
 """A link may write all other characters in another way."""
 
 
-def _is_note(path: str) -> bool:
+def is_note(path: str) -> bool:
     """Tell whether a file may show others."""
     return path.lower().endswith(NOTE_SUFFIXES)
 
@@ -26,14 +26,14 @@ def shown_by_waiting(files: Iterable[str], waiting: Iterable[str]) -> set[str]:
 
     They go out together with it, since the note decides who may see them. A doubtful one counts as shown.
     """
-    free = {path for path in files if not _is_note(path) or path.lower().endswith(_ATTACHED_TEXTS)}
-    notes, held = list(filter(_is_note, waiting)), set[str]()
+    free = {path for path in files if not is_note(path) or path.lower().endswith(_ATTACHED_TEXTS)}
+    notes, held = list(filter(is_note, waiting)), set[str]()
     while notes and free:
         text = _text(note := notes.pop())
         shown = {path for path in free if _may_name(text, path) and not _are_plain(note, path)}
         free -= shown
         held |= shown
-        notes += filter(_is_note, shown)
+        notes += filter(is_note, shown)
     return held
 
 

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing
 from functools import partial
+from math import inf
 from pathlib import Path
 
 from cachetools import FIFOCache
@@ -19,13 +20,14 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
-from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.folder import FoundFile, waiting_file
 from pknd.formats.capture.files.reading import shown
+from pknd.library.publishing.attachments import MARKUP
 from pknd.library.sources.erased_words import CHECK_FILE, ERASED
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.folders.attachments import shown_by_waiting
+from pknd.transfer.folders.attachments import is_note, shown_by_waiting
 from pknd.transfer.folders.events import FolderEvents
 from pknd.transfer.folders.missing import Missing, find_missing
 from pknd.transfer.folders.own_thread import in_own_thread
@@ -33,14 +35,15 @@ from pknd.transfer.folders.resting import Resting, Sighting
 from pknd.transfer.folders.scan import Scan, is_still, scan, sightings
 from pknd.transfer.importing.file_selection import Chosen
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.survey import failure
 
 WATCHED_SECONDS = 600.0
 """Between two scans of a watched folder: an event may get lost."""
 SCANNED_SECONDS = 30.0
 """Between two scans of a folder without events."""
 AWAY_SECONDS = 2.0
-RETRY_SECONDS = 600.0
-"""After this time a failed file is tried again; before, only if it changes."""
+FIRST_RETRY_SECONDS, RETRY_SECONDS = 10.0, 600.0
+"""Least and most time until a failed file is tried again. No event tells of the end of a lock."""
 _DENIED = Notice("pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED)
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
@@ -58,10 +61,17 @@ class Follower:
         self.missing = Missing()
         self.others: list[FoundFile] = []
         self.notes: FIFOCache[str, str] = FIFOCache(_MOST_NOTES)
+        self.corrected: set[Path] = set()
+        """Files and folders that are left out, though releases up to 0.6 took them."""
+        self.told: tuple[Path, ...] = ()
+        """The shared ones that the user has heard of. They stay listed until the daemon stops."""
         self._env = env
         self._importer = importer
         self._resting = Resting(folder.rest)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
+        """The stamp, the time of the failure and the error, by path."""
+        self._troubles: set[str] = set()
+        self._troubled_since = 0.0
         self._known: set[bytes] = set()
         self._events: FolderEvents | None = None
         self._folders: frozenset[str] = frozenset()
@@ -81,7 +91,7 @@ class Follower:
     @property
     def failed(self) -> list[FailedFile]:
         """Files that could not be imported."""
-        return [
+        return [failure(file.path, file.problem) for file in self.others if file.cause] + [
             FailedFile(shown(Path(path)), error)
             for path, (_, _, error) in self._failed.items()
             if not NoticeCode.ERASED_WORDS.marks(error)
@@ -96,6 +106,7 @@ class Follower:
             while True:
                 await self._sit_out_pause()
                 await self._turn()
+                self._note_troubles()
                 if await self._wake.wait(self._next() - self._env.monotonic()):
                     self._is_dirty = True
                     self._noticed = self._noticed or self._env.monotonic()
@@ -105,7 +116,7 @@ class Follower:
     def retry_failed(self) -> None:
         """Try the files that could not be imported again now."""
         if self._failed:
-            self._failed = {path: (stamp, 0.0, error) for path, (stamp, _, error) in self._failed.items()}
+            self._failed = {path: (stamp, -inf, error) for path, (stamp, _, error) in self._failed.items()}
             self._wake.set()
 
     async def planned(self) -> tuple[PlannedFile, ...] | None:
@@ -137,6 +148,19 @@ class Follower:
         elif self._is_dirty:
             self._resting.see(await in_own_thread(partial(sightings, self._resting.files)), now)
 
+    def _note_troubles(self) -> None:
+        troubles = {*self._failed, *(str(file.path) for file in self.others if file.cause)}
+        if self._troubles - troubles:
+            # Other files may have waited for these.
+            self.retry_failed()
+        if troubles - self._troubles:
+            self._troubled_since = self._env.monotonic()
+        self._troubles = troubles
+
+    def _backoff(self, tried: float) -> float:
+        """Decide how long to wait after a failure: as long as the trouble has lasted."""
+        return min(max(tried - self._troubled_since, FIRST_RETRY_SECONDS), RETRY_SECONDS)
+
     def _next(self) -> float:
         """Decide when to scan the folder."""
         times = [self._scanned + self._pause()]
@@ -152,18 +176,22 @@ class Follower:
         if self.state == AWAY:
             return AWAY_SECONDS
         least = WATCHED_SECONDS if self.state == WATCHED else SCANNED_SECONDS
+        if self._troubles:
+            least = min(least, self._backoff(self._scanned))
         return max(least, self._scan.seconds / IDLE_SHARE)
 
     async def _look(self, now: float) -> None:
         self._is_dirty = False
         noticed, self._noticed = self._noticed if self.state == WATCHED else None, None
         is_denied = await in_own_thread(partial(_is_denied, self.folder.path))
-        found = None if is_denied else await in_own_thread(partial(scan, self.folder, self._known))
+        scanning = partial(scan, self.folder, self._known, rechecks=not self._scan.folders)
+        found = None if is_denied else await in_own_thread(scanning)
         self._scanned = self._env.monotonic()
         if found is None:
             self._go_away(_DENIED if is_denied else "the folder is missing or empty; its pages stay")
             return
         self._scan, self.others = found, found.others
+        self.corrected.update(file.path for file in found.others if file.corrected)
         waiting = self._resting.files
         changed = {path: waiting.get(path) for path in found.changed if self._is_wanted(path, now)}
         fresh = any(path not in self._resting for path in changed)
@@ -172,6 +200,9 @@ class Follower:
         self.missing = await in_own_thread(
             partial(find_missing, self._env, self.folder, found, list(changed), self.missing, fresh=fresh)
         )
+        for file, cause in self.missing.unread.items():
+            self._resting.take(str(file))
+            self.others.append(waiting_file(file, found.changed.pop(str(file)).root, cause))
         for path in self.notes.keys() - found.stamps.keys():
             del self.notes[path]
         for path in self._failed.keys() - found.changed.keys():
@@ -185,13 +216,19 @@ class Follower:
     def _is_wanted(self, path: str, now: float) -> bool:
         """Tell whether to import a file; one that failed waits for a change or some time."""
         failed = self._failed.get(path)
-        return failed is None or failed[0] != self._scan.stamps.get(path) or failed[1] <= now
+        if failed is None or failed[0] != self._scan.stamps.get(path):
+            return True
+        return failed[1] + self._backoff(failed[1]) <= now
 
     async def _publish(self, rested: Mapping[str, Sighting], now: float) -> None:
         """Import files that have rested, each as one version."""
         paths = await self._ready(rested, now)
         if not paths:
             return
+        empty = {path for path in paths if not rested[path].size}
+        # Failed notes come along, since they decide who sees their pictures.
+        if not all(path.lower().endswith(MARKUP) for path in paths):
+            paths += [path for path in self._failed if is_note(path) and path not in self._resting]
         stamps = {path: self._scan.stamps[path] for path in paths}
         left: set[str] = set()
 
@@ -201,7 +238,7 @@ class Follower:
             return left
 
         chosen = Chosen(
-            [self._scan.changed[path] for path in paths if rested[path].size],
+            [self._scan.changed[path] for path in paths if path not in empty],
             self.folder.usual,
             keeps=True,
             renamed=self.missing.renamed,
@@ -209,7 +246,7 @@ class Follower:
             postponed=postponed,
             left_out=self.others,
         )
-        await self._note_empty([path for path in paths if not rested[path].size])
+        await self._note_empty(sorted(empty))
         failed: dict[str, str] = {}
         if chosen.found:
             for one in chosen.found:
@@ -231,7 +268,7 @@ class Follower:
         for path in handled:
             self._resting.take(path)
             if (error_text := failed.get(shown(Path(path)))) is not None:
-                self._failed[path] = stamps[path], now + RETRY_SECONDS, error_text
+                self._failed[path] = stamps[path], now, error_text
                 continue
             self._failed.pop(path, None)
             self._known.add(stamps[path])

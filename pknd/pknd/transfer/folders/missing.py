@@ -14,7 +14,9 @@ from pkn_protocol.control.work import GoneFile
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.files.unreadable import cause_of
 from pknd.library.contents.fingerprints import phrases
 from pknd.library.links.targets import names_of
 from pknd.library.sources.carry_over import stored_text
@@ -45,6 +47,8 @@ class Missing:
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     gone: tuple[GoneFile, ...] = ()
     doubted: frozenset[Path] = frozenset()
+    unread: Mapping[Path, OSError] = field(default_factory=dict)
+    """New files that could not be compared with the missing ones."""
 
 
 def find_missing(
@@ -69,14 +73,17 @@ def find_missing(
     new = [Path(path) for path in changed if os.fsencode(path) not in places]
     renamed = {now: was for now, was in before.renamed.items() if now in new and os.fsencode(was) in paths}
     doubted = before.doubted.intersection(new)
-    if fresh or paths != before.paths:
+    known = Missing()
+    if fresh or before.unread or paths != before.paths:
         known = _recognised(env, folder, paths, [one for one in new if one not in renamed], renamed, before)
         renamed, doubted = {**renamed, **known.renamed}, doubted | known.doubted
     elif (renamed, doubted) == (before.renamed, before.doubted):
         return before
     everything = set(map(Path, found.stamps)) | {one.path for one in found.others}
     gone, _ = gone_from(env, [folder.path], everything, set(renamed.values()))
-    return Missing(paths, renamed, tuple(one for one in gone if os.fsencode(one.path) in paths), doubted)
+    return Missing(
+        paths, renamed, tuple(one for one in gone if os.fsencode(one.path) in paths), doubted, known.unread
+    )
 
 
 def _recognised(
@@ -108,10 +115,7 @@ def _recognised(
 def _is_in_cloud(path: bytes, here: Collection[bytes]) -> bool:
     """Tell whether a placeholder of a cloud folder stands for a file."""
     folder, slash, name = path.rpartition(os.fsencode(os.sep))
-    return any(
-        one in here
-        for one in (path + b".nextcloud", path + b".owncloud", folder + slash + b"." + name + b".icloud")
-    )
+    return any(folder + slash + os.fsencode(other) in here for other in placeholders_of(os.fsdecode(name)))
 
 
 def _renamed_files(
@@ -134,11 +138,14 @@ def _renamed_files(
     found: dict[Path, Path] = {}
     changed: dict[Path, Captured] = {}
     doubted: set[Path] = set()
+    unread: dict[Path, OSError] = {}
     for path in new:
         try:
             captured = capture_file(path)
             source = source_of(db, file_now(path, captured, names_of(captured)), set(found.values()))
-        except (DomainError, OSError):
+        except (DomainError, OSError) as error:
+            if cause := cause_of(error, path):
+                unread[path] = cause
             continue
         if source is not None and source.path in gone:
             if audience_of_source(db, source) != usual:
@@ -149,7 +156,7 @@ def _renamed_files(
         elif captured.text and len(changed) < _MOST_PAIRS:
             changed[path] = captured
     if not changed or len(waiting) > _MOST_PAIRS:
-        return Missing(renamed=found, doubted=frozenset(doubted))
+        return Missing(renamed=found, doubted=frozenset(doubted), unread=unread)
     before = {
         path: text
         for path, one in waiting.items()
@@ -174,7 +181,7 @@ def _renamed_files(
         elif best is not None:
             found[path] = best
             del lines[best]
-    return Missing(renamed=found, doubted=frozenset(doubted))
+    return Missing(renamed=found, doubted=frozenset(doubted), unread=unread)
 
 
 def _is_like_any(now: set[str], notes: Iterable[set[str]]) -> bool:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from pkn_system import system
 from pknd.formats.capture.files.folder import FoundFile, walk
+from pknd.formats.capture.files.ignore_rules import IgnoreRules
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.transfer.folders.resting import Sighting
 
@@ -30,6 +31,8 @@ class Scan:
     """
 
     known: AbstractSet[bytes] = frozenset()
+    rechecks: bool = False
+    """Ignore rules are applied to known files too."""
     stamps: dict[str, bytes] = field(default_factory=dict)
     folders: set[str] = field(default_factory=set)
     changed: dict[str, FoundFile] = field(default_factory=dict)
@@ -39,23 +42,23 @@ class Scan:
     def enter(self, folder: str) -> None:
         self.folders.add(folder)
 
-    def is_known(self, entry: os.DirEntry[str]) -> bool:
+    def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
         """Note the state of a file, and tell whether it is known."""
         try:
             # On Windows the entry's own size and time may be old.
             about = os.lstat(entry.path)
-        except OSError:
-            return False
+        except FileNotFoundError:
+            return True
         stamp = self.stamps[entry.path] = _stamp(entry.path, about)
-        return stamp in self.known
+        return stamp in self.known and not (self.rechecks and rules.ignoring(entry.path, is_folder=False))
 
 
-def scan(folder: FollowedFolder, known: AbstractSet[bytes]) -> Scan | None:
+def scan(folder: FollowedFolder, known: AbstractSet[bytes], *, rechecks: bool = False) -> Scan | None:
     """Scan a folder; None while it is away. Blocking, for ever if a network drive hangs."""
     began = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
-    found = Scan(known)
+    found = Scan(known, rechecks)
     for one in walk([folder.path], known=found):
         if one.problem is None and one.ignored is None:
             found.changed[str(one.path)] = one
@@ -87,8 +90,11 @@ def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
                 now = time.time()  # noqa: TID251 - the clock that stamps files
                 age = max(now - max(about.st_ctime, about.st_mtime if about.st_mtime <= now else 0), 0.0)
                 found[path] = Sighting(stamp, _content(path, about), about.st_size, age)
-        except OSError:
+        except (FileNotFoundError, NotADirectoryError):
             continue
+        except OSError:
+            # It goes on waiting, and so do its pictures. The import names the error.
+            found[path] = before or Sighting(b"", b"", 1)
     return found
 
 
@@ -109,9 +115,5 @@ def _stamp(path: str, about: os.stat_result) -> bytes:
 def _content(path: str, about: os.stat_result) -> bytes:
     if about.st_size > _READ_BYTES:
         return _stamp(path, about)
-    try:
-        descriptor = system.open_descriptor(path, follow_link=False)
-    except OSError:
-        return b""
-    with os.fdopen(descriptor, "rb") as file:
+    with os.fdopen(system.open_descriptor(path, follow_link=False), "rb") as file:
         return blake2b(file.read(_READ_BYTES), digest_size=_STAMP_BYTES).digest()

@@ -23,7 +23,7 @@ from pkn_protocol.control.folders import (
 from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
-from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
+from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, LeftItem, Progress
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
@@ -47,7 +47,7 @@ from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import with_too_wide
+from pknd.transfer.importing.left_behind import note_told, still_shared, tell_too_wide, with_too_wide
 from pknd.transfer.importing.placing import is_unasked
 
 
@@ -118,21 +118,31 @@ class Folders:
         await self._end(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")
         self._begin(folder)
-        people = self._importer.people
-        yield await self._env.store.read(
-            partial(with_too_wide, summary=summary, roots=asked.paths, people=people)
-        )
+        yield await tell_too_wide(self._env.store, summary, asked.paths, self._importer.people)
 
     async def alerts(self) -> list[Alert]:
         cure = (
             "check its permissions; "
             "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
         )
-        return [
+        alerts = [
             Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", cure)
             for path, one in self._followers.items()
             if NoticeCode.FOLDER_DENIED.marks(one.note)
         ]
+        listing = Notice("", NextStep(Step.LIST_FOLDERS))
+        for path, follower in list(self._followers.items()):
+            if cause := next((file.cause for file in follower.others if file.cause), None):
+                text = f"a followed folder waits for {shown(cause.filename or path)}, which cannot be read"
+                alerts.append(Alert("folder-unread", text, listing))
+            if await self._untold(follower):
+                text = f"some files in {shown(path)} are left out now, but were shared earlier"
+                alerts.append(Alert("folder-left-out", text, listing))
+        return alerts
+
+    async def _untold(self, follower: Follower) -> list[LeftItem]:
+        paths, people = list(follower.corrected), self._importer.people
+        return await self._env.store.read(partial(still_shared, paths=paths, people=people, only_untold=True))
 
     async def to_review(self) -> list[ReviewEntry]:
         """Describe each folder with the files that it would publish now."""
@@ -210,11 +220,15 @@ class Folders:
     async def _described(self, one: Follower) -> shapes.FollowedFolder:
         folder, ignored, people = one.folder, ignored_files(one.others), self._importer.people
         nothing, gone = ImportSummary(0, 0, (), {}, ignored=ignored), one.missing.gone
+        if untold := await self._untold(one):
+            await self._env.store.write(partial(note_told, items=untold))
+            one.told += tuple(Path(left.path) for left in untold)
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
             # The trash changes no file, so the follower does not notice it.
             live = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
-            summary = with_too_wide(db, replace(nothing, gone=live), [str(folder.path)], people)
+            left = tuple(still_shared(db, one.told, people))
+            summary = with_too_wide(db, replace(nothing, gone=live, left=left), [str(folder.path)], people)
             return len(places_below(db, folder.path)), summary
 
         def is_done(db: sqlite3.Connection, note: FileNote) -> bool:

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncGenerator, Container, KeysView, Sequence
+from collections.abc import AsyncGenerator, Container, Iterator, KeysView, Sequence
+from contextlib import contextmanager
 from dataclasses import field, replace
 from functools import cache, partial
 from pathlib import Path
@@ -23,6 +24,7 @@ from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
+from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.lost_words import lost_words_warning
 from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
@@ -65,7 +67,7 @@ class Conversions:
 
     lost_pictures: dict[Path, int] = field(default_factory=dict)
     """The number of pictures that each page cannot show."""
-    _pages: dict[Path, Captured | DomainError] = field(default_factory=dict)
+    _pages: dict[Path, Captured | DomainError | OSError] = field(default_factory=dict)
     _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
     """The converted file, and where the bytes lie, by the path that its page links to."""
     _documents: set[Path] = field(default_factory=set)
@@ -73,17 +75,26 @@ class Conversions:
     _restricted: set[Path] = field(default_factory=set)
     _folder: Path | None = None
 
+    @contextmanager
+    def reading(self, path: Path) -> Iterator[None]:
+        """Keep a failed read for `capture`, so that the file does not come in unchecked or unconverted."""
+        try:
+            yield
+        except OSError as error:
+            self._pages[path] = error
+
     def without_machinery(
         self, files: Sequence[Path], named: Container[Path], omissions: Omissions
     ) -> list[Path]:
         """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
         wiki_of, access, kept = cache(data_folder), cache(Access), []
         for path in files:
-            if (data := wiki_of(path.parent)) is not None:
-                if is_machinery(path, data) and path not in named:
+            with self.reading(path):
+                data = wiki_of(path.parent)
+                if data and is_machinery(path, data) and path not in named:
                     omissions.add(_MACHINERY)
                     continue
-                if access(data).is_restricted(path):
+                if data and access(data).is_restricted(path):
                     self._restricted.add(path)
                     omissions.add(_RESTRICTED, file_name(path))
             kept.append(path)
@@ -101,8 +112,13 @@ class Conversions:
         """Convert files if the user has `asked` for pages, and else those that became pages before."""
 
         def chosen(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
-            found = ((path, is_converted(db, path)) for path in files)
-            return [(path, how, was) for path, was in found if (asked or was) and (how := syntax_of(path))]
+            found = []
+            for path in files:
+                with self.reading(path):
+                    was = is_converted(db, path)
+                    if (asked or was) and path not in self._pages and (how := syntax_of(path)):
+                        found.append((path, how, was))
+            return found
 
         converter, work = PageConverter(media), await env.store.read(chosen)
         if work:
@@ -124,10 +140,8 @@ class Conversions:
                 return
             page = converter.page(path, syntax, read)
             self._attach(path, page)
-        except OSError:
-            return  # The survey reports a file that cannot be read.
-        except DomainError as error:
-            if was_page:
+        except (DomainError, OSError) as error:
+            if was_page or isinstance(error, OSError) or error.code == UNREADABLE:
                 # Its source must not take the place of the page.
                 self._pages[path] = error
             elif isinstance(error, NoPandoc):
@@ -188,7 +202,7 @@ class Conversions:
 
     def capture(self, path: Path) -> Captured:
         """Read a file, or what it has become. Blocking."""
-        if isinstance(captured := self._pages.get(path), DomainError):
+        if isinstance(captured := self._pages.get(path), Exception):
             raise captured
         if path in self._attached:
             captured = capture_file(self.on_disk(path))

@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import entries_in
 from pknd.formats.capture.exports.zips import is_visible
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.unreadable import unreadable
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -74,10 +76,13 @@ class Exports:
             lambda db: FormerAddresses(db, request.former_addresses, request.audience)
         )
         for path in paths:
-            found = await asyncio.to_thread(recognise, path)
-            if found is None:
+            try:
+                if path in unfolded.unread or (found := await asyncio.to_thread(recognise, path)) is None:
+                    continue
+                unpacked = await asyncio.to_thread(unpacked_at, path)
+            except OSError as error:
+                unfolded.unread[path] = error
                 continue
-            unpacked = await asyncio.to_thread(unpacked_at, path)
             earlier = await self._env.store.read(partial(_imported_from, folder=path)) if unpacked else {}
             if unpacked and unpacked.layout.pages and (earlier or await self._is_known(path, request)):
                 # Its pages are known by their paths. Unfolding would import each a second time.
@@ -105,6 +110,8 @@ class Exports:
                     is_done = await loop.run_in_executor(thread, _some, entries, self._env.monotonic)
                     yield Progress(out.notes, None, shown(path))
             except OSError as error:
+                if error.filename and Path(error.filename).is_relative_to(path):
+                    raise unreadable(path, error) from error
                 problem = f"{shown(path)} cannot be unpacked: {error.strerror or error}"
                 raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
@@ -133,7 +140,7 @@ class Exports:
             return
         old = unfolded
         # A change within a folder would not be seen.
-        if is_kept and not any(one.is_unpacked for one in unfolded.exports):
+        if is_kept and not unfolded.unread and not any(one.is_unpacked for one in unfolded.exports):
             old, self._kept = self._kept or Unfolded(), unfolded
             asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
         # Whoever asked for the import may be gone by now.
@@ -150,8 +157,11 @@ def join_exports(paths: Sequence[Path]) -> list[Path]:
     named = set(paths)
 
     def is_whole(folder: Path) -> bool:
-        entries = [folder / name for name in entries_in(str(folder)) if is_visible(name)]
-        found = unpacked_at(folder) if len(entries) > 1 and named.issuperset(entries) else None
+        try:
+            entries = [folder / name for name in entries_in(str(folder)) if is_visible(name)]
+            found = unpacked_at(folder) if len(entries) > 1 and named.issuperset(entries) else None
+        except OSError:
+            return False  # Each entry then waits, or stays private as a part of the export.
         return found is not None and found.layout.format is not None and not found.layout.pages
 
     folders = set(filter(is_whole, {path.parent for path in paths})) if len(named) > 1 else ()
@@ -172,11 +182,11 @@ def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
     """Describe files so that a change is seen."""
     found = []
     for path in paths:
-        if path.is_file():
-            about = path.stat()
-            found.append((str(path), about.st_size, about.st_mtime_ns))
-        else:
-            found.append((str(path), 0, 0))
+        state = (0, 0)
+        with suppress(OSError):
+            if path.is_file():
+                state = ((about := path.stat()).st_size, about.st_mtime_ns)
+        found.append((str(path), *state))
     return tuple(found)
 
 

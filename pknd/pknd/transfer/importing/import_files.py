@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Container, Iterable, Sequence
+from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
 from contextlib import aclosing, nullcontext
 from dataclasses import field, replace
 from functools import partial
@@ -26,7 +26,7 @@ from pkn_protocol.file_formats import LAID_OUT, suffix_of
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
-from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.folder import FoundFile, waiting_file
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.filing import file_items
 from pknd.library.publishing.publisher import Publisher
@@ -125,22 +125,25 @@ class Importer:
         return self._publisher.people
 
     async def run(
-        self, request: ImportRequest, chosen: Chosen | None = None
+        self,
+        request: ImportRequest,
+        chosen: Chosen | None = None,
+        unread: Mapping[Path, OSError] | None = None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import, with progress events and the summary last. All files are read first, then written. Exports
-        of other programs are written out before.
+        of other programs are written out before. The named files `unread` wait.
 
         One import writes at a time, since two could make two items of one file.
         """
         async with (
             nullcontext() if request.dry_run else self._turn,
-            aclosing(self._run(request, chosen)) as steps,
+            aclosing(self._run(request, chosen, Unfolded(unread=dict(unread or {})))) as steps,
         ):
             async for step in steps:
                 yield step
 
     async def _run(
-        self, request: ImportRequest, chosen: Chosen | None
+        self, request: ImportRequest, chosen: Chosen | None, unfolded: Unfolded
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         for path in request.paths:
             if not Path(path).is_absolute():
@@ -151,7 +154,7 @@ class Importer:
                 # Earlier clients ask the user themselves, and do not send the answer.
                 request = replace(request, widen=True)
         request = await asyncio.to_thread(_respelled, request)
-        unfolded, pool, summary = Unfolded(), AnalysisPool(), None
+        pool, summary = AnalysisPool(), None
         try:
             # A followed folder is never an export: its files change one by one.
             named = [Path(path) for path in request.paths if chosen is None and not request.as_followed]
@@ -187,6 +190,7 @@ class Importer:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
         files = [one.path for one in found if one.problem is None and one.ignored is None]
         left_out = [one for one in found if one.problem is not None or one.ignored is not None]
+        left_out += [waiting_file(path, path.parent, error) for path, error in unfolded.unread.items()]
         del found
         roots = [Path(path) for path in request.paths]
         people = self._publisher.people

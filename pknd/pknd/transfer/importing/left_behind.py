@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem, Progress
+from pkn_protocol.control.work import ImportSummary, LeftItem, Progress
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
@@ -29,13 +29,14 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.settings import IGNORED_ITEM
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH
 
 _NOBODY = "nobody"
-"""The audience of a secret that an import leaves out."""
+"""The audience of a file that an import leaves out."""
 
 
 def replaced_versions(
@@ -99,9 +100,27 @@ def with_too_wide(
     for root in roots:
         for one in _left_before(db, canonical(Path(root)), people):
             left.setdefault(one.id, left_for(one, people))
-    for one in _secrets(db, summary.ignored):
-        left.setdefault(one.id, left_for(one, people))
+    secrets = (Path(file.path) for file in summary.ignored if file.secret)
+    for shared in still_shared(db, secrets, people):
+        left.setdefault(shared.id, shared)
     return replace(summary, left=tuple(left.values()))
+
+
+async def tell_too_wide(
+    store: Store, summary: ImportSummary, roots: Iterable[str], people: PeopleView
+) -> ImportSummary:
+    """Complete an import's summary as `with_too_wide` does, and once by files that are left out now."""
+    paths = [Path(file.path) for file in summary.ignored if file.corrected]
+    untold = await store.read(partial(still_shared, paths=paths, people=people, only_untold=True))
+    if untold and not summary.dry_run:
+        await store.write(partial(note_told, items=untold))
+    summary = replace(summary, left=(*summary.left, *untold))
+    return await store.read(partial(with_too_wide, summary=summary, roots=roots, people=people))
+
+
+def note_told(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
+    for left in items:
+        IGNORED_ITEM.of(left.id).put(db, b"")
 
 
 def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
@@ -116,17 +135,18 @@ def _is_too_wide(db: sqlite3.Connection, item: Cid, was: str, now: str, people: 
     return widens(now, was, people) if has_head(db, item) else loses_readers(was, now, people)
 
 
-def _secrets(db: sqlite3.Connection, ignored: Iterable[IgnoredFile]) -> Iterator[LeftItem]:
-    """Yield keys and passwords that were shared before imports left them out."""
-    for one in ignored:
-        if not one.secret:
-            continue
-        path = Path(one.path)
+def still_shared(
+    db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_untold: bool = False
+) -> list[LeftItem]:
+    """List the items that were shared from some files and folders before imports left these out."""
+    found = []
+    for path in paths:
         at = source_at(db, path)
         for source in [at] if at is not None else sources_below(db, path):
-            was = _audience(db, source.item)
-            if was not in (None, PRIVATE):
-                yield LeftItem(shown(source.path), cid_text(source.item), was or PUBLIC, _NOBODY)
+            was, item = _audience(db, source.item), cid_text(source.item)
+            if was and was != PRIVATE and not (only_untold and IGNORED_ITEM.of(item).exists(db)):
+                found.append(left_for(LeftItem(shown(source.path), item, was, _NOBODY), people))
+    return found
 
 
 def _audience(db: sqlite3.Connection, item: Cid) -> str | None:

@@ -1,11 +1,13 @@
 """Links from notes that are not part of an import: those of earlier imports, and those left out.
 
-They decide who may read the pictures and attachments that are imported now.
+They decide who may read the pictures and attachments that are imported now. Each function adds the
+failed reads that leave links unknown to `errors`.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
@@ -14,10 +16,11 @@ from pathlib import Path
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.files.clutter import NEVER_TAKEN
+from pknd.formats.capture.files.clutter import NEVER_TAKEN, PLACEHOLDER, clutter_file
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import cause_of, is_foreign, read_error, unless_absent
 from pknd.formats.capture.syntax.links import possible_links
 from pknd.library.links.file_names import Names
 from pknd.library.links.targets import hrefs_of, private_hrefs
@@ -33,6 +36,11 @@ _MOST_FILES = 20_000
 """Of one folder that is left out; a cache may have millions."""
 _READ_BYTES = 1024 * 1024
 _OF_PROGRAMS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
+_OF_SYSTEMS = re.compile(
+    r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
+    r"|(?-i:\.Trash.*)|\.(?:\w+-V100|fseventsd|TemporaryItems)"
+)
+"""Folders that the system keeps closed. Files would wait for them for ever."""
 
 
 def shown_before(
@@ -41,12 +49,13 @@ def shown_before(
     notes: Iterable[Source],
     names: Names,
     is_wanted: Callable[[int, Source], bool],
+    errors: list[OSError],
 ) -> Iterator[tuple[int, str]]:
     """Yield the numbers of wanted files that published notes show, with the note's audience. Blocking."""
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue
-        captured, audience = _as_published(db, files, note), audience_of_source(db, note)
+        captured, audience = _as_published(db, files, note, errors), audience_of_source(db, note)
         if captured is None or audience is None:
             continue
         for hrefs, readers in ((hrefs_of(captured), audience), (private_hrefs(captured, audience), PRIVATE)):
@@ -54,39 +63,56 @@ def shown_before(
             yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
 
 
-def _as_published(db: sqlite3.Connection, files: BlockFiles, note: Source) -> Captured | None:
+def _as_published(
+    db: sqlite3.Connection, files: BlockFiles, note: Source, errors: list[OSError]
+) -> Captured | None:
     """Read a note as it was published: from its file, or from the store if the file has changed."""
+    cause = None
     try:
         captured = capture_file(note.path)
         if digest_of(note.path, captured) == note.digest:
             return captured
-    except (DomainError, OSError):
-        pass
+    except (DomainError, OSError) as error:
+        cause = cause_of(error, note.path)
     held = get(db, note.record)
-    return None if held is None else stored_text(db, files, held.record)
+    stored = None if held is None else stored_text(db, files, held.record)
+    if stored is None and cause:
+        errors.append(cause)
+    return stored
 
 
-def links_of_left_out(left_out: Iterable[FoundFile], failed: Iterable[Path]) -> Iterator[tuple[Path, str]]:
+def links_of_left_out(
+    left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
+) -> Iterator[tuple[Path, str]]:
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
-    ignored = (islice(_files(one.path), _MOST_FILES) for one in left_out if one.ignored is not None)
+
+    def note_error(error: OSError) -> None:
+        is_closed = is_foreign(error) or any(map(_OF_SYSTEMS.fullmatch, Path(error.filename).parts))
+        if not (is_closed or isinstance(error, FileNotFoundError | NotADirectoryError)):
+            errors.append(error)
+
+    ignored = (islice(_files(file.path, note_error), _MOST_FILES) for file in left_out if file.ignored)
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP):
-            yield from ((path, href) for href in possible_links(_text(path)))
+            try:
+                yield from ((path, href) for href in possible_links(_text(path)))
+            except OSError as error:
+                errors.append(error)
+        elif path.stem.lower().endswith(MARKUP) and clutter_file(path.name) == PLACEHOLDER:
+            errors.append(read_error(path, "it is only in the cloud"))
 
 
-def _files(top: Path) -> Iterator[Path]:
+def _files(top: Path, note_error: Callable[[OSError], None]) -> Iterator[Path]:
     yield top
-    if top.name not in _OF_PROGRAMS:
-        for folder, folders, names in os.walk(top):
+    if top.name not in _OF_PROGRAMS and not os.path.isfile(top):  # noqa: PTH113 - this one never raises
+        for folder, folders, names in os.walk(top, onerror=note_error):
             folders[:] = [name for name in folders if name not in _OF_PROGRAMS]
             yield from (Path(folder, name) for name in names)
 
 
 def _text(path: Path) -> str:
-    try:
-        if not path.is_file():
-            return ""
-        with open_regular(path) as file:
-            return file.read(_READ_BYTES).decode("utf-8", "replace")
-    except OSError:
-        return ""
+    with unless_absent(path):
+        if path.is_file():
+            with open_regular(path) as file:
+                return file.read(_READ_BYTES).decode("utf-8", "replace")
+    return ""

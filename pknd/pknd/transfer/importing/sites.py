@@ -14,6 +14,7 @@ from pkn_protocol.file_formats import suffix_of
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.files.unreadable import is_there
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.sites.generators import Generator, Layout, layout_at
 from pknd.formats.capture.sites.links import PICTURES
@@ -52,7 +53,7 @@ _HEAD_BYTES = 4096
 class Sites:
     """`named` are the files and folders that the user named, and `wanted` those that they insist on.
 
-    All methods block.
+    All methods block. They raise OSError for a file whose site has unreadable settings.
     """
 
     def __init__(
@@ -80,7 +81,7 @@ class Sites:
         self._files = {path for path in named if not path.is_dir()}
         self._everything = everything
         self._wanted = {*wanted, *self._files}
-        self._sites: dict[Path, Site | None] = {}
+        self._sites: dict[Path, Site | OSError | None] = {}
         self._ordered: dict[Site, None] = {}
         self._linked: set[Path] = set()
         self._read: set[Path] = set()
@@ -90,7 +91,10 @@ class Sites:
 
     def holds_back(self, path: Path) -> bool:
         """Tell whether a file is scaffolding that stays out, unless a page links to it."""
-        site = self._site_of(path)
+        try:
+            site = self._site_of(path)
+        except OSError:
+            return False  # `translated` raises it again.
         if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
             return False
         return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
@@ -113,7 +117,9 @@ class Sites:
         return site is not None and site.generator is not Generator.NONE
 
     def translated(self, path: Path, captured: Captured, *, as_released: bool = False) -> Captured:
-        site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
+        site = self._site_of(path)
+        if suffix_of(path.name) not in MARKDOWN:
+            return captured
         site = site.as_released if site and as_released else site
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
@@ -123,7 +129,7 @@ class Sites:
             if "{toctree}" in (captured.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
                 self._ordered[site] = None
         found = translated(captured, path, site, self._labels(site).get(path, ""))
-        if self.as_pages and path in site.unpublished and path not in self._files:
+        if self.as_pages and site.excludes(path) and path not in self._files:
             omissions, reason = (*found.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
             found = replace(found, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
@@ -191,19 +197,24 @@ class Sites:
     def _site_at(self, folder: Path) -> Site | None:
         if folder not in self._sites:
             outer = None if folder == folder.parent else self._site_at(folder.parent)
-            if outer is None and folder in self._roots:
-                outer = self._outermost(folder)
-            self._sites[folder] = site = outer and self._inner(folder, outer)
-            if site is not None and site.generator is not Generator.NONE:
-                self._ordered[site] = None
-        return self._sites[folder]
+            try:
+                if outer is None and folder in self._roots:
+                    outer = self._outermost(folder)
+                self._sites[folder] = site = outer and self._inner(folder, outer)
+                if site is not None and site.generator is not Generator.NONE:
+                    self._ordered[site] = None
+            except OSError as error:
+                self._sites[folder] = error
+        if isinstance(known := self._sites[folder], OSError):
+            raise known.with_traceback(None)
+        return known
 
     def _outermost(self, root: Path) -> Site:
         """Find the site that a named folder is, or is a part of."""
         above = () if root in self._unfolded.folders else root.parents[:_LEVELS_ABOVE]
-        layouts = (layout_at(folder, names_in(folder)) for folder in above)
+        layouts = (layout_at(folder, names_in(folder) or _settings_in(folder)) for folder in above)
         layout = (
-            layout_at(root, names_in(root), guesses=self.as_pages)
+            layout_at(root, names_in(root, strict=root in self._roots), guesses=self.as_pages)
             or next((one for one in layouts if one and _has_pages_in(one, root)), None)
             or Layout(Generator.NONE, root, root)
         )
@@ -211,7 +222,7 @@ class Sites:
         return Site(layout, root, self.addresses.of(root, place), self._unfolded.is_export)
 
     def _inner(self, folder: Path, outer: Site) -> Site:
-        names = names_in(folder)
+        names = names_in(folder, strict=True)
         if not FOLDER_ORDERS.isdisjoint(names):
             self._ordered[outer] = None
         is_wrapped = folder.parent == outer.root and len(names_in(outer.root)) == 1
@@ -222,6 +233,11 @@ class Sites:
             return outer
         is_part = outer.generator is not Generator.NONE and layout.generator in _WIKIS
         return outer if is_part else Site(layout, outer.root, outer.addresses, self._unfolded.is_export)
+
+
+def _settings_in(folder: Path) -> set[str]:
+    """Find the settings that may exclude pages, in a folder that cannot be listed."""
+    return {name for name in ("mkdocs.yml", "mkdocs.yaml", "conf.py") if is_there(folder / name)}
 
 
 def _has_pages_in(layout: Layout, folder: Path) -> bool:

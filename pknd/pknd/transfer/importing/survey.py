@@ -7,6 +7,7 @@ as a bounded part of memory holds them; the others are read again.
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections import deque
 from collections.abc import Container, Iterable, Mapping, Sequence
@@ -15,6 +16,7 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, ImportRequest
+from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
@@ -23,6 +25,7 @@ from pknd.formats.capture.exports.unread import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.unreadable import cause_of, unreadable
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.library.contents.fingerprints import Fingerprints
 from pknd.library.contents.payloads import keeps_place
@@ -154,6 +157,10 @@ class Survey:
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_elsewhere: dict[int, set[str]] = field(default_factory=dict)
+    _lost: dict[int, DomainError] = field(default_factory=dict)
+    """Errors of second readings. They last, since the plan has skipped a check of such a file."""
+    _unread: list[OSError] = field(default_factory=list)
+    """Failed reads that hide which files a note shows, or to whom."""
 
     def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
@@ -172,12 +179,13 @@ class Survey:
                 audience_of(None, captured.audience, self.default)
                 place = self.unfolded.place(path)
                 file = file_now(place, captured, names_of(captured))
-            except DomainError as error:
-                self.failed.append(failure(path, error))
-                continue
-            except OSError as error:
-                problem = CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}")
-                self.failed.append(failure(path, problem))
+                hrefs = hrefs_of(captured)
+                waiting += self.sites.brought_by(path, hrefs) if hrefs else ()
+            except (DomainError, OSError) as error:
+                self.failed.append(
+                    failure(path, unreadable(path, error) if isinstance(error, OSError) else error)
+                )
+                self._note_unread(path, cause_of(error, path))
                 continue
             self.names.call(number, file.names)
             # An upload is no moved file: its twin may be an item for other readers.
@@ -233,9 +241,8 @@ class Survey:
             if captured.audience is None and path not in self.typed and self.unfolded.needs_link(path):
                 one.is_shown = one.needs_link = True
             self.files[number] = one
-            if hrefs := hrefs_of(captured):
+            if hrefs:
                 self._hrefs[number] = hrefs
-                waiting += self.sites.brought_by(path, hrefs)
             for kind, name in captured.omissions:
                 self.unfolded.omissions.add(kind, name or path.name)
             before = None if source is None else audience_of_source(db, source)
@@ -309,7 +316,9 @@ class Survey:
             self.names.call(number, source.file.names)
             self.items[number] = source.item
         if has_shown:
-            for number, audience in shown_before(db, files, before, self.names, self._is_shown_by):
+            for number, audience in shown_before(
+                db, files, before, self.names, self._is_shown_by, self._unread
+            ):
                 self._note_shown(number, audience)
         others = {item for number, item in self.items.items() if number not in self.files}
         for one in self.files.values():
@@ -318,14 +327,42 @@ class Survey:
                     if item in others:
                         self._note_shown(one.number, audience)
 
-    def add_left_out(self, left_out: Iterable[FoundFile]) -> None:
+    def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
         """Count the notes that are not imported as private ones, for the files that they show; blocking."""
         if not any(one.is_shown for one in self.files.values()):
             return
-        for path, href in links_of_left_out(left_out, [Path(one.path) for one in self.failed]):
+        for found in left_out:
+            self._note_unread(found.path, found.cause)
+        for path, href in links_of_left_out(
+            left_out, [Path(file.path) for file in self.failed], self._unread
+        ):
             number = self.names.find(href, str(path))
             if number in self.files and self.files[number].is_shown:
                 self._note_shown(number, PRIVATE)
+
+    def _note_unread(self, path: Path, cause: OSError | None) -> None:
+        # A folder may have notes.
+        if cause and (path.name.lower().endswith(NOTE_SUFFIXES) or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
+            self._unread.append(cause)
+
+    def _narrow_or_wait(self) -> None:
+        """Narrow audiences as if an unread note were private and showed every file. Files that would lose
+        readers by that wait, since the note may as well be shared."""
+        attachments = [file for file in self.files.values() if file.is_shown] if self._unread else []
+        for file in attachments:
+            self._note_shown(file.number, PRIVATE)
+        self._narrow()
+        for file in attachments:
+            unlimited = replace(file.readers, most=None)
+            audience, path = unlimited.audience(file.before)[0], self.path(file.number)
+            if audience == file.readers.audience(file.before)[0]:
+                # The assumed note makes it no attachment.
+                file.readers = file.readers if file.number in self.linked else unlimited
+            elif audience == file.before and file.source and file.source.digest == file.file.digest:
+                file.readers = unlimited
+            else:
+                self.failed.append(failure(path, unreadable(path, self._unread[0])))
+                self.leave(file.number)
 
     def _note_shown(self, number: int, audience: str) -> None:
         """Note for whom a file is shown by a note that is not imported now."""
@@ -353,7 +390,7 @@ class Survey:
             for named in {self.names.find(href, self.names.paths[number]) for href in hrefs}:
                 if named is not None and named in self.files and self.files[named].is_shown:
                     self._note_shown(named, PRIVATE)
-        self._narrow()
+        self._narrow_or_wait()
         for one in self.files.values():
             if one.before is not None and one.readers.audience(one.before)[0] != one.before:
                 # Links to the file mean the item that it becomes now.
@@ -427,10 +464,17 @@ class Survey:
         """
         if (kept := self.kept.take(number)) is not None:
             return kept
-        one = self.files[number]
-        captured = self._capture(path := self.path(number))
+        one, path = self.files[number], self.path(number)
+        if number in self._lost:
+            raise self._lost[number]
+        try:
+            captured = self._capture(path)
+            digest = digest_of(path, captured)
+        except (DomainError, OSError) as error:
+            self._lost[number] = unreadable(path, error) if isinstance(error, OSError) else error
+            raise self._lost[number] from None
         has_other_readers = captured.audience != one.readers.stated and not is_kept_private(captured)
-        if has_other_readers or digest_of(path, captured) != one.file.digest:
+        if has_other_readers or digest != one.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
         return captured

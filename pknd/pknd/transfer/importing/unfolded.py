@@ -77,6 +77,8 @@ class Unfolded:
     """For the account of the whole import, also of one without exports."""
     conversions: Conversions = field(default_factory=Conversions)
     export_folders: ExportFolders = field(default_factory=ExportFolders)
+    unread: dict[Path, OSError] = field(default_factory=dict)
+    """Named files and folders that wait, because they may be exports."""
     _parts: dict[Found, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
     _paths: dict[Path, str] = field(default_factory=dict)
@@ -92,7 +94,7 @@ class Unfolded:
     def request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
         folders = {shown(one.file): str(one.out.folder) for one in self.exports}
-        paths = tuple(folders.get(path, path) for path in request.paths)
+        paths = tuple(folders.get(path, path) for path in request.paths if Path(path) not in self.unread)
         # A team's index lists its files, so none of them is clutter.
         teams = (str(one.out.folder) for one in self.exports if one.out.team)
         return replace(request, paths=paths, also=(*request.also, *teams))
@@ -116,13 +118,14 @@ class Unfolded:
 
     def convertible(self, files: Sequence[Path]) -> list[Path]:
         """Select the files that may become pages. Those in an export are its attachments, or wiki markup."""
-        return [
-            one
-            for one in filter(may_convert, files)
-            if (one.suffix == ".mediawiki" if self._within(one) else not self._unread_around(one))
-            # As a page, a file of bookmarks would no longer say which of them are private.
-            and not is_archive_or_export(one)
-        ]
+        found = []
+        for path in filter(may_convert, files):
+            with self.conversions.reading(path):
+                is_text = path.suffix == ".mediawiki" if self._within(path) else not self._unread_around(path)
+                # As a page, a file of bookmarks would no longer say which of them are private.
+                if is_text and not is_archive_or_export(path):
+                    found.append(path)
+        return found
 
     def is_export(self, path: Path) -> bool:
         """Tell whether a file stays private as an archive, an export or a part of one. Blocking."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Generator
 from itertools import accumulate
@@ -48,8 +47,12 @@ _DAMAGED = Format("Damaged export", "damaged", "note", _refuse)
 
 
 def recognise(path: Path) -> Format | None:
-    """Detect the export format of a file or folder. Return None for an ordinary one. Blocking."""
-    if os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises for an unreadable folder
+    """Detect the export format of a file or folder. Return None for an ordinary one. Blocking.
+
+    Raises:
+        OSError: a failed read leaves it open.
+    """
+    if path.is_dir():
         found = unpacked_at(path)
         return None if found is None else found.layout.format
     head = read_head(path)
@@ -68,14 +71,11 @@ def recognise_text(text: str) -> tuple[Program | None, Format | None]:
 
 
 def is_feed_list(path: Path) -> bool:
-    """Tell whether a file is an OPML list of feeds. Blocking."""
-    try:
-        with open_regular(path) as file:
-            head = file.read(HEAD_BYTES)
-            is_outline = _OPML.match(head_text(head)) is not None
-            return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).replace(b"\0", b"").lower()
-    except OSError:
-        return False
+    """Tell whether a file is an OPML list of feeds. Blocking. Raises OSError if it is unreadable."""
+    with open_regular(path) as file:
+        head = file.read(HEAD_BYTES)
+        is_outline = _OPML.match(head_text(head)) is not None
+        return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).replace(b"\0", b"").lower()
 
 
 def _in_zip(path: Path) -> Format | None:
@@ -88,8 +88,6 @@ def _in_zip(path: Path) -> Format | None:
     except CaptureError:
         with open_regular(path) as file:
             return _DAMAGED if _CUT_ZIP.search(file.read(_SEARCHED_BYTES)) and not is_document(path) else None
-    except OSError:
-        return None
 
 
 def _by_files(archive: ZipFile) -> Format | None:

@@ -50,7 +50,7 @@ def keep_folder_in_tgz(path: Path) -> str | None:
                 break
             if name.endswith(".json") and KEEP_NOTE.match(file.read(HEAD_BYTES).decode("utf-8", "ignore")):
                 return dirname(name)
-    except (*_DAMAGE, OSError):
+    except _DAMAGE:
         return None
     return None
 

@@ -20,6 +20,7 @@ from pknd.formats.capture.exports.programs import signs_of
 from pknd.formats.capture.exports.signs import Layout, Program
 from pknd.formats.capture.exports.unpacked import entries_in, read_head
 from pknd.formats.capture.exports.zips import GZIP_MARK, HEAD_BYTES, head_text, is_visible, visible_files
+from pknd.formats.capture.files.unreadable import is_foreign
 from pknd.formats.capture.notes.export_notes import NOTE_NAME
 
 _TRIED = 3
@@ -45,6 +46,7 @@ class Found:
     members: frozenset[str]
     others: frozenset[str]
     is_alone: bool  # The folder has nothing else.
+    error: OSError | None = None  # It is an export only if this unreadable file has the layout's mark.
 
 
 @value_class
@@ -64,7 +66,8 @@ class Tree:
         for program, layout in _LAYOUTS:
             if layout.pages and is_vault:
                 continue
-            if not (paths := self._marked(folder, candidates, layout)):
+            errors: list[OSError] = []
+            if not (paths := self._marked(folder, candidates, layout, errors)):
                 continue
             paths += [path for pattern in layout.members for path in self._glob(folder, names, pattern)]
             if layout.pages:
@@ -73,7 +76,8 @@ class Tree:
             members = frozenset(path.partition("/")[0] for path in paths)
             is_own = not is_vault and self._fills(folder, layout, members, visible - members)
             others = frozenset(name for name in names if is_own and not re.fullmatch(layout.foreign, name))
-            found.append(Found(program, layout, folder, members, others, visible <= members | others))
+            is_alone = visible <= members | others
+            found.append(Found(program, layout, folder, members, others, is_alone, *errors[:1]))
         return found
 
     def export_at(self, folder: str) -> Found | None:
@@ -110,7 +114,7 @@ class Tree:
             inner = f"{above}{name}/"
             found += ((inner, one) for one in sorted(self.names_in(inner)) if is_visible(one))
 
-    def _marked(self, folder: str, names: Iterable[str], layout: Layout) -> list[str]:
+    def _marked(self, folder: str, names: Iterable[str], layout: Layout, errors: list[OSError]) -> list[str]:
         """List the paths that have a layout's marks, or none if a mark is missing."""
         found: list[str] = []
         for pattern, content in layout.marks:
@@ -118,17 +122,22 @@ class Tree:
             if paths and content:
                 most = _TRIED_LATER if found else _TRIED
                 tried = {*paths[:most], *paths[-most:]}
-                paths = [
-                    one
-                    for one in tried
-                    if re.search(content, self._text(folder + one), re.DOTALL | re.MULTILINE)
-                ]
+                paths = [path for path in tried if self._may_have(folder + path, content, errors)]
                 if layout.is_uniform and 2 * len(paths) <= len(tried):
                     return []
             if not paths:
                 return []
             found += paths
         return found
+
+    def _may_have(self, path: str, content: str, errors: list[OSError]) -> bool:
+        try:
+            return re.search(content, self._text(path), re.DOTALL | re.MULTILINE) is not None
+        except OSError as error:
+            if is_foreign(error):
+                return False
+            errors.append(error)
+            return True
 
     def _glob(self, folder: str, names: Iterable[str], pattern: str) -> list[str]:
         first, *levels = map(re.compile, pattern.split("/"))
@@ -153,14 +162,16 @@ class Tree:
 def disk_tree(top: str) -> Tree:
     """View the files below the folder `top`, without following links."""
 
-    def is_readable(path: str, *refused: str) -> bool:
+    def is_readable(path: str, *refused: str, is_folder: bool = False) -> bool:
         name = os.path.split(path)[1]
         entry = listed(path.removesuffix(name)).get(name)
-        return entry is not None and system.mark_of(entry) not in refused
+        if entry is None or system.mark_of(entry) in refused:
+            return False
+        return entry.is_dir() if is_folder else entry.is_file()
 
     @cache
     def listed(folder: str) -> dict[str, os.DirEntry[str]]:
-        return entries_in(folder) if folder == top or is_readable(folder[:-1], "link") else {}
+        return entries_in(folder) if folder == top or is_readable(folder[:-1], "link", is_folder=True) else {}
 
     # Reading a cloud placeholder would download the file.
     return Tree(
@@ -187,8 +198,11 @@ def zip_tree(archive: ZipFile) -> Tree:
 
 
 def unpacked_at(folder: Path) -> Found | None:
-    """Find the export that fills a folder on the disk. Blocking."""
-    return disk_tree(top := f"{folder}/").export_at(top)
+    """Find the export that fills a folder on the disk. Blocking. Raises OSError if that is open."""
+    found = disk_tree(top := f"{folder}/").export_at(top) if folder.is_dir() else None
+    if found and found.error:
+        raise found.error
+    return found
 
 
 class ExportFolders:
@@ -196,24 +210,38 @@ class ExportFolders:
 
     def __init__(self, named: Iterable[Path] = ()) -> None:
         self._named = set(named)
-        self._folders: dict[str, tuple[Found | None, dict[str, Found]]] = {}
+        self._folders: dict[str, tuple[Found | None, dict[str, Found]] | OSError] = {}
 
     def around(self, path: str) -> Found | None:
-        """Find the unpacked export that a file or folder belongs to. Blocking."""
+        """Find the unpacked export that a path belongs to. Blocking. Raises OSError if that is open."""
         folder, name = os.path.split(path)
         if not name:
             return None
         if folder not in self._folders:
-            self._folders[folder] = self.around(folder), self._owners(Path(folder))
-        outer, owners = self._folders[folder]
-        if (inner := owners.get(name)) is None or outer is None:
+            try:
+                self._folders[folder] = self.around(folder), self._owners(Path(folder))
+            except OSError as error:
+                self._folders[folder] = error
+        if isinstance(known := self._folders[folder], OSError):
+            raise known.with_traceback(None)
+        outer, inner = known[0], known[1].get(name)
+        if inner and inner.error:
+            raise inner.error.with_traceback(None)
+        if inner is None or outer is None:
             return inner or outer
         is_part = inner.layout.pages or (outer.program is inner.program and not outer.layout.pages)
         return outer if is_part else inner
 
     def _owners(self, folder: Path) -> dict[str, Found]:
         owners: dict[str, Found] = {}
-        for found in reversed(disk_tree(top := f"{folder}/").exports_in(top)):
+        try:
+            exports = disk_tree(top := f"{folder}/").exports_in(top)
+        except PermissionError:
+            # The user may have the right to a folder, and none to list those above it.
+            if self._named.isdisjoint((folder, *folder.parents)):
+                return {}
+            raise
+        for found in reversed(exports):
             # An export that was unpacked in Downloads does not take a folder there that is imported by name.
             paths = (folder, *folder.parents, *(folder / name for name in found.members))
             others = () if self._named.isdisjoint(paths) else found.others

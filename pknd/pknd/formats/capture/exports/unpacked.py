@@ -15,27 +15,24 @@ from pkn_protocol.control.work import IgnoredFile
 from pkn_system import system
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
 from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_visible, open_zip, too_many
-from pknd.formats.capture.files.folder import IgnoreRules, rules_above
+from pknd.formats.capture.files.ignore_rules import rules_above
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import unless_absent, unreadable
 
 
 def read_head(path: Path) -> bytes:
-    """Read the first bytes of a regular file, or no bytes if it is unreadable."""
-    try:
-        with open_regular(path) as file:
-            return file.read(HEAD_BYTES)
-    except OSError:
-        return b""
+    """Read the first bytes of a regular file, if there is one. Raises OSError if it is unreadable."""
+    with unless_absent(path), open_regular(path) as file:
+        return file.read(HEAD_BYTES)
+    return b""
 
 
 def entries_in(folder: str) -> dict[str, os.DirEntry[str]]:
-    """List a folder by name, or nothing if it is unreadable."""
-    try:
-        with os.scandir(folder) as entries:
-            return {one.name: one for one in entries}
-    except OSError:
-        return {}
+    """List a folder by name, if there is one. Raises OSError if it is unreadable."""
+    with unless_absent(folder), os.scandir(folder) as entries:
+        return {entry.name: entry for entry in entries}
+    return {}
 
 
 @contextmanager
@@ -48,7 +45,7 @@ def open_export(path: Path, out: Unfolding, *, needed: tuple[str, ...] = ()) -> 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
     """
-    if read_head(path).startswith(ZIP_MARK):
+    if not path.is_dir() and read_head(path).startswith(ZIP_MARK):
         with open_zip(path, out.name) as archive:
             yield archive
     elif path.is_dir():
@@ -77,12 +74,14 @@ class _Folder(ZipFile):
 
     def __init__(self, top: str, members: Container[str], out: Unfolding, needed: tuple[str, ...]) -> None:
         self.fp, self._files, rules = None, dict[str, _File](), rules_above(top)
-        waiting = [("", top, IgnoreRules() if rules.ignoring(top, is_folder=True) else rules)]
+        waiting = [("", top, rules.for_named(top))]
         while waiting:
             above, folder, rules = waiting.pop()
             with os.scandir(folder) as listed:
                 entries = {one.name: one for one in listed}
             rules = rules.inside(folder, entries)
+            if rules.error and not out.is_taken(Path(folder)):
+                raise unreadable(Path(top), rules.error)
             for key, entry in sorted(entries.items()):
                 is_folder = entry.is_dir(follow_symlinks=False)
                 if not is_visible(key) or not (above or key in members):

@@ -146,5 +146,5 @@ def _program_in(path: Path) -> Program | None:
         with open_zip(path, path.name, checked=False) as archive:
             found = () if is_encrypted(archive) else zip_tree(archive).exports_below()
             return next((one.program for one in found), None)
-    except (CaptureError, OSError):
+    except CaptureError:
         return None

@@ -72,6 +72,25 @@ _LOGSEQ = {"bak": "old versions", "version-files": "old versions", ".recycle": "
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
 _MARKS = {"CACHEDIR.TAG": "a cache", "pyvenv.cfg": "installed packages", "conda-meta": "installed packages"}
 
+PACKAGE = "a package, which a Mac shows as one file"
+_PACKAGES = (
+    *(".photoslibrary", ".photolibrary", ".migratedphotolibrary", ".aplibrary", ".lrdata", ".lrlibrary"),
+    *(
+        ".musiclibrary",
+        ".tvlibrary",
+        ".imovielibrary",
+        ".fcpbundle",
+        ".logicx",
+        ".rtfd",
+        ".scriv",
+        ".graffle",
+    ),
+    *(".dtbase2", ".ofocus", ".abbu", ".icbu", ".sparsebundle", ".backupbundle", ".vmwarevm", ".pvm", ".utm"),
+    *(".xcodeproj", ".xcworkspace", ".xcarchive"),
+)
+_PACKAGES_OR_WORDS = (".app", ".pages", ".numbers", ".key", ".band", ".bundle", ".framework", ".workflow")
+"""A folder of notes may have such a name too, as "example.app" does."""
+
 _UNFINISHED = (
     ".crdownload",
     ".partial",
@@ -147,6 +166,18 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
     """Return why an import skips a folder, or None. `names` are the files and folders in it."""
     return next((reason for mark, reason in _MARKS.items() if mark in names), None)
+
+
+def is_package(name: str, names: AbstractSet[str]) -> bool:
+    """Tell whether a folder with the entries `names` is a Mac's package."""
+    if name.lower().endswith(_PACKAGES_OR_WORDS):
+        return not any(inner.lower().endswith((".md", ".org")) for inner in names)
+    return name.lower().endswith(_PACKAGES)
+
+
+def placeholders_of(name: str) -> tuple[str, ...]:
+    """List the names that a file may have while it is only in the cloud."""
+    return f".{name}.icloud", *(name + suffix for suffix in _IN_THE_CLOUD)
 
 
 def clutter_file(name: str) -> str | None:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import codecs
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import HIDDEN
@@ -19,108 +17,24 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import (
     MAILBOX_FOLDER,
     NEVER_TAKEN,
+    PACKAGE,
     PLACEHOLDER,
     clutter_by_content,
     clutter_file,
     clutter_folder,
+    is_package,
 )
+from pknd.formats.capture.files.ignore_rules import IgnoreRules, rules_above
 from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import unless_absent, unreadable
 from pknd.formats.capture.secrets.files import (
     secret_by_entries,
     secret_file,
     secret_folder,
 )
 
-if TYPE_CHECKING:
-    from pathspec import GitIgnoreSpec
-
-# Limit on an ignore file, more than people write by hand. A larger file is read in part.
-_MOST_BYTES = 256 * 1024
 # Deeper than any real tree of notes. It also ends a loop of mounts.
 MOST_LEVELS = 64
-
-
-@value_class
-class _Patterns:
-    """Patterns read from one ignore file, such as `.gitignore`."""
-
-    base: str  # the folder that they apply to, with a trailing slash
-    name: str
-    spec: GitIgnoreSpec
-
-
-@value_class
-class IgnoreRules:
-    """Rules of all `.gitignore` and `.pknignore` files that apply in a folder, the outermost first."""
-
-    git: tuple[_Patterns, ...] = ()
-    own: tuple[_Patterns, ...] = ()
-
-    def inside(self, folder: str, names: Iterable[str]) -> IgnoreRules:
-        """Return these rules plus those of the ignore files in the subfolder `folder`.
-
-        `names` are the files and folders in it.
-        """
-        rules, names = self, frozenset(names)
-        if ".git" in names:
-            # A nested repository does not inherit the outer one's git rules.
-            exclude = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
-            rules = replace(rules, git=exclude)
-        if ".gitignore" in names:
-            rules = replace(rules, git=rules.git + _read(folder, ".gitignore"))
-        if ".pknignore" in names:
-            rules = replace(rules, own=rules.own + _read(folder, ".pknignore"))
-        return rules
-
-    def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Return the name of the ignore file, such as ".gitignore", that excludes a path.
-
-        Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
-        """
-        for patterns in (*reversed(self.own), *reversed(self.git)):
-            inner = path[len(patterns.base) :] + ("/" if is_folder else "")
-            ignored = patterns.spec.check_file(inner).include
-            if ignored is not None:
-                return patterns.name if ignored else ""
-        return None
-
-
-def rules_above(folder: str) -> IgnoreRules:
-    """Read the ignore files in all parent folders of `folder`."""
-    rules = IgnoreRules()
-    parents: list[str] = []
-    above = os.path.dirname(folder)  # noqa: PTH120
-    while above not in parents:
-        parents.append(above)
-        above = os.path.dirname(above)  # noqa: PTH120
-    for parent in reversed(parents):
-        names = (".git", ".gitignore", ".pknignore")
-        rules = rules.inside(parent, [one for one in names if os.path.lexists(os.path.join(parent, one))])  # noqa: PTH118
-    return rules
-
-
-def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
-    """Read the patterns of an ignore file, if it is readable. Skip invalid lines, as git does."""
-    try:
-        with open_regular(Path(folder, name)) as file:
-            data = file.read(_MOST_BYTES)
-    except OSError:
-        return ()
-    from pathspec import GitIgnoreSpec
-
-    # PowerShell's `>` writes UTF-16.
-    is_wide = data.startswith(codecs.BOM_UTF16_LE)
-    text = data.decode("utf-16", "replace") if is_wide else data.decode("utf-8-sig", "surrogateescape")
-    lines: list[str] = []
-    for line in text.split("\n"):
-        try:
-            GitIgnoreSpec.from_lines([line.removesuffix("\r")])
-        except ValueError:
-            continue
-        lines.append(line.removesuffix("\r"))
-    base = folder.removesuffix(os.sep) + os.sep
-    return (_Patterns(base, name, GitIgnoreSpec.from_lines(lines)),)
 
 
 @value_class
@@ -132,6 +46,12 @@ class FoundFile:
     problem: CaptureError | None = None
     ignored: str | None = None  # The reason to skip it.
     secret: bool = False  # It is skipped because it contains keys or passwords.
+    corrected: bool = False  # Releases up to 0.6 took it.
+    cause: OSError | None = None  # The failed read behind the problem.
+
+
+def waiting_file(path: Path, root: Path, cause: OSError) -> FoundFile:
+    return FoundFile(path, root, unreadable(path, cause), cause=cause)
 
 
 class KnownFiles(Protocol):
@@ -140,8 +60,8 @@ class KnownFiles(Protocol):
     def enter(self, folder: str) -> None:
         """Note that the current scan has found `folder`. Called before the folder's files are checked."""
 
-    def is_known(self, entry: os.DirEntry[str]) -> bool:
-        """Tell whether a regular file is unchanged since the earlier scan."""
+    def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
+        """Tell whether a regular file is unchanged since the earlier scan. Raises OSError."""
 
 
 def mailbox_refusal(path: Path) -> CaptureError | None:
@@ -171,7 +91,7 @@ def walk(
             # Among several roots it came from a shell's `*`.
             if len(roots) == 1:
                 yield FoundFile(absolute, absolute.parent, refusal)
-        elif absolute.is_dir():
+        elif os.path.isdir(absolute):  # noqa: PTH112 - this one never raises
             one = _Walk(absolute.resolve(), seen, named, everything, also, known)
             listed = len(roots) > 1
             rules = rules_above(str(absolute))
@@ -179,23 +99,28 @@ def walk(
             if listed and not absolute.name.startswith("."):
                 reason = one.why_folder(str(absolute), absolute.name, _beside(absolute), rules)
             if reason is None:
-                if rules.ignoring(str(absolute), is_folder=True):
-                    rules = IgnoreRules()
+                rules = rules.for_named(str(absolute))
                 yield from one.below(str(absolute), rules, 0, judged=listed, chosen=absolute in also)
             else:
-                yield FoundFile(absolute, one.root, ignored=reason.words, secret=reason.secret)
+                yield reason.of(absolute, one.root)
         elif str(absolute) not in seen:
             seen.add(str(absolute))
-            secret = None
-            if not everything and absolute not in also and absolute.is_file():
-                secret = secret_file(str(absolute), absolute.name)
-            yield FoundFile(absolute, absolute.parent, ignored=secret, secret=secret is not None)
+            try:
+                is_checked = not everything and absolute not in also and absolute.is_file()
+                secret = secret_file(str(absolute), absolute.name) if is_checked else None
+                yield FoundFile(absolute, absolute.parent, ignored=secret, secret=secret is not None)
+            except OSError as error:
+                yield waiting_file(absolute, absolute.parent, error)
 
 
 @value_class
 class _Reason:
     words: str
     secret: bool = False
+    corrected: bool = False
+
+    def of(self, path: Path, root: Path) -> FoundFile:
+        return FoundFile(path, root, ignored=self.words, secret=self.secret, corrected=self.corrected)
 
 
 @value_class
@@ -221,43 +146,51 @@ class _Walk:
             with os.scandir(folder) as listed:
                 entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
         except OSError as error:
-            path = Path(folder)
-            yield FoundFile(
-                path, self.root, CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}")
-            )
+            yield waiting_file(Path(folder), self.root, error)
             return
         names = frozenset(entry.name for entry in entries)
         reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
+        parent = Path(folder)
+        if reason is None and judged and not chosen and is_package(parent.name, names):
+            reason = None if self._wants_package(parent, rules) else _Reason(PACKAGE, corrected=True)
         if reason is not None:
-            yield FoundFile(Path(folder), self.root, ignored=reason.words, secret=reason.secret)
+            yield reason.of(parent, self.root)
             return
         rules = rules.inside(folder, names)
         if self.known is not None:
             self.known.enter(folder)
-        parent = Path(folder)
         for entry in entries:
             if entry.name in NEVER_TAKEN:
                 continue
-            if self.known is not None and entry.is_file(follow_symlinks=False) and self.known.is_known(entry):
-                continue
-            path = parent / entry.name
-            # Links are not followed, so that an import never publishes what lies elsewhere.
-            if system.mark_of(entry) == "link":
-                if self.everything or not entry.name.startswith("."):
-                    yield from _linked(path, self.root)
-            elif entry.is_dir(follow_symlinks=False):
-                yield from self._folder(entry, names, rules, level + 1, chosen=chosen)
-            elif not entry.is_file(follow_symlinks=False):
-                if self.everything or not entry.name.startswith("."):
-                    problem = CaptureError("not-a-file", f"{shown(path)} is not a regular file")
-                    yield FoundFile(path, self.root, problem)
-            elif entry.path not in self.seen:
-                self.seen.add(entry.path)
-                reason = self.why_file(entry, rules, chosen=chosen)
-                if reason is None:
-                    yield FoundFile(path, self.root)
-                else:
-                    yield FoundFile(path, self.root, ignored=reason.words, secret=reason.secret)
+            try:
+                is_file = entry.is_file(follow_symlinks=False)
+                if self.known is not None and is_file and self.known.is_known(entry, rules):
+                    continue
+                path = parent / entry.name
+                # Links are not followed, so that an import never publishes what lies elsewhere.
+                if system.mark_of(entry) == "link":
+                    if self.everything or not entry.name.startswith("."):
+                        yield from _linked(path, self.root)
+                elif entry.is_dir(follow_symlinks=False):
+                    yield from self._folder(entry, names, rules, level + 1, chosen=chosen)
+                elif not is_file:
+                    if self.everything or not entry.name.startswith("."):
+                        problem = CaptureError("not-a-file", f"{shown(path)} is not a regular file")
+                        yield FoundFile(path, self.root, problem)
+                elif entry.path not in self.seen:
+                    self.seen.add(entry.path)
+                    reason = self.why_file(entry, rules, chosen=chosen)
+                    yield FoundFile(path, self.root) if reason is None else reason.of(path, self.root)
+            except OSError as error:
+                yield waiting_file(parent / entry.name, self.root, error)
+
+    def _wants_package(self, path: Path, rules: IgnoreRules) -> bool:
+        if self._is_taken(str(path)) or rules.ignoring(str(path), is_folder=True) == "":
+            return True
+        # If all beside it is named too, a shell's `*` has named it.
+        return str(path) in self.named and any(
+            name[0] != "." and str(path.parent / name) not in self.named for name in _beside(path)
+        )
 
     def _folder(
         self,
@@ -277,7 +210,7 @@ class _Walk:
             reason = _Reason(HIDDEN)
         path = Path(entry.path)
         if reason is not None:
-            yield FoundFile(path, self.root, ignored=reason.words, secret=reason.secret)
+            yield reason.of(path, self.root)
         elif level >= MOST_LEVELS:
             problem = CaptureError("too-deep", f"{shown(path)} is {MOST_LEVELS} folders deep, the maximum")
             yield FoundFile(path, self.root, problem)
@@ -303,7 +236,7 @@ class _Walk:
             return None
         said = rules.ignoring(path, is_folder=True)
         if said:
-            return _Reason(f"by {said}")
+            return _Reason(f"by {said}", corrected=not rules.ignoring(path, is_folder=True, literally=True))
         clutter = None if said == "" else clutter_folder(name, beside)
         if clutter is None and name.startswith("."):
             clutter = HIDDEN
@@ -314,6 +247,9 @@ class _Walk:
 
         `chosen` means that the user asked to include a folder above the file. Then only secrets and cloud
         files that are not downloaded are skipped.
+
+        Raises:
+            OSError: a failed read leaves it open.
         """
         if self._is_taken(entry.path):
             return None
@@ -325,17 +261,28 @@ class _Walk:
             and not entry.name.lower().endswith(NOTE_SUFFIXES)
         ):
             return _Reason(PLACEHOLDER)
-        if (secret := secret_file(entry.path, entry.name)) is not None:
-            return _Reason(secret, secret=True)
-        if chosen or entry.path in self.named:
-            return None
-        said = rules.ignoring(entry.path, is_folder=False)
-        if said:
-            return _Reason(f"by {said}")
-        clutter = None if said == "" else clutter_file(entry.name)
-        if clutter is None and (entry.name.startswith(".") or mark == "hidden"):
-            clutter = HIDDEN
-        return None if clutter is None else _Reason(clutter)
+        is_wanted = chosen or entry.path in self.named
+        reason = None if is_wanted else _by_rules(entry, rules, is_hidden=mark == "hidden")
+        try:
+            if (secret := secret_file(entry.path, entry.name)) is not None:
+                return _Reason(secret, secret=True)
+        except OSError:
+            if reason is None:
+                raise
+        if reason is None and not is_wanted and (error := rules.error):
+            raise error.with_traceback(None)
+        return reason
+
+
+def _by_rules(entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool) -> _Reason | None:
+    if said := rules.ignoring(entry.path, is_folder=False):
+        return _Reason(
+            f"by {said}", corrected=not rules.ignoring(entry.path, is_folder=False, literally=True)
+        )
+    clutter = None if said == "" else clutter_file(entry.name)
+    if clutter is None and (entry.name.startswith(".") or is_hidden):
+        clutter = HIDDEN
+    return None if clutter is None else _Reason(clutter)
 
 
 class HiddenFiles:
@@ -349,22 +296,24 @@ class HiddenFiles:
         self._folders: dict[Path, _Listing | None] = {}
 
     def has(self, path: Path) -> bool:
+        """Raises OSError if a failed read leaves it open."""
         root = self._walk.root
         if not path.is_relative_to(root) or not any(one[0] == "." for one in path.relative_to(root).parts):
             return False
         listing = self._listing(path.parent)
         if listing is None or (entry := listing.entries.get(path.name)) is None:
             return False
+        if error := listing.rules.error:
+            raise error.with_traceback(None)
         is_file = entry.is_file(follow_symlinks=False)
         return is_file and _is_mild(self._walk.why_file(entry, listing.rules, chosen=False))
 
     def _listing(self, folder: Path) -> _Listing | None:
         if folder not in self._folders:
-            rules = self._rules(folder)
-            try:
-                self._folders[folder] = None if rules is None else _listed(folder, rules)
-            except OSError:
-                self._folders[folder] = None
+            rules, listing = self._rules(folder), None
+            with unless_absent(folder):
+                listing = None if rules is None else _listed(folder, rules)
+            self._folders[folder] = listing
         return self._folders[folder]
 
     def _rules(self, folder: Path) -> IgnoreRules | None:
@@ -373,8 +322,7 @@ class HiddenFiles:
         Return None if an import would skip the folder even if it were not hidden, as with secrets.
         """
         if folder == self._walk.root:
-            rules = rules_above(str(folder))
-            return IgnoreRules() if rules.ignoring(str(folder), is_folder=True) else rules
+            return rules_above(str(folder)).for_named(str(folder))
         above = self._listing(folder.parent) if len(folder.parts) <= 2 * MOST_LEVELS else None
         if above is None or (entry := above.entries.get(folder.name)) is None:
             return None

@@ -36,6 +36,7 @@ from pknd.formats.capture.files.media_types import (
     text_type,
 )
 from pknd.formats.capture.files.regular_files import NotRegular, open_regular, refuse_database
+from pknd.formats.capture.files.unreadable import unreadable
 from pknd.formats.capture.notes.export_notes import with_noted_fields
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
@@ -70,15 +71,13 @@ def capture_file(path: Path, *, heeds_folders: bool = True) -> Captured:
     except FileNotFoundError:
         raise CaptureError("not-found", f"{shown(path)} does not exist", "check the path") from None
     except OSError as error:
-        raise CaptureError(
-            "unreadable", f"{shown(path)} cannot be read: {error.strerror}", "check its permissions"
-        ) from error
+        raise unreadable(path, error) from error
     with file:
         about = os.fstat(file.fileno())
         try:
             captured = with_noted_fields(_capture(path, file, about.st_size), path)
         except OSError as error:
-            raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
+            raise unreadable(path, error) from error
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
     folder = next((part for part in parts if heeds_folders and part in _HELD_BACK), None)
     if folder is not None and (captured.audience != PRIVATE or captured.circle is not None):

@@ -16,6 +16,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files.unreadable import read_error, unless_absent
 from pknd.formats.capture.notes.stated_tags import cleaned
 
 NOTE_NAME = ".pkn-export.json"
@@ -59,31 +60,36 @@ class ExportNote:
     folders: tuple[str, ...] = ()  # set only for the top folder
 
 
+_DAMAGED = ExportNote()
+
+
 def read_note(folder: Path) -> ExportNote:
     """Read a folder's export manifest. Return an empty one if it is missing or unreadable. Blocking."""
-    path = folder / NOTE_NAME
     try:
-        about = path.stat()
+        return _read_strictly(folder / NOTE_NAME)
     except OSError:
         return ExportNote()
-    return _read(path, about.st_mtime_ns, about.st_size)
+
+
+def _read_strictly(path: Path) -> ExportNote:
+    with unless_absent(path):
+        about = path.stat()
+        if (note := _read(path, about.st_mtime_ns, about.st_size)) is _DAMAGED:
+            raise read_error(path, "it is damaged")
+        return note
+    return ExportNote()
 
 
 @word_cache(maxsize=4)
 def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
-    if size > _MOST_BYTES:
-        return ExportNote()
-    try:
-        return parse_note(path.read_bytes())
-    except OSError:
-        return ExportNote()
+    return _DAMAGED if size > _MOST_BYTES else parse_note(path.read_bytes())
 
 
 def parse_note(data: bytes) -> ExportNote:
     try:
         return from_json(ExportNote, json.loads(data))
     except (ValueError, RecursionError, BadShape):
-        return ExportNote()
+        return _DAMAGED
 
 
 def note_text(note: ExportNote) -> str:
@@ -96,11 +102,16 @@ def note_text(note: ExportNote) -> str:
 
 
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
-    """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking."""
+    """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking.
+
+    Raises:
+        OSError: the manifest is unreadable, and the file itself names no readers.
+    """
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
         return captured
-    noted = read_note(path.parent).files.get(os.fsencode(path.name).decode("utf-8", "replace"))
+    note = read_note(path.parent) if captured.audience else _read_strictly(path.with_name(NOTE_NAME))
+    noted = note.files.get(os.fsencode(path.name).decode("utf-8", "replace"))
     if noted is None or (said := noted.fields) is None:
         return captured
     if captured.audience is None and said.audience not in ("public", "trusted", "private"):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Set as AbstractSet
 
 from pkn_system import system
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import unless_absent
 from pknd.formats.capture.secrets.contents import (
     BROWSER,
     HEAD_BYTES,
@@ -81,8 +82,8 @@ def _by_name(name: str) -> str | None:
 
 
 def secret_file(path: str, name: str) -> str | None:
-    """Check whether a file on disk holds a secret, such as a key. Return the kind of secret. Blocking."""
-    return _by_name(name) or _by_content(path, name)  # An unreadable file is judged by its name alone.
+    """Return the kind of secret in a file on disk, or None. Blocking. Raises OSError if it is unreadable."""
+    return _by_name(name) or _by_content(path, name)
 
 
 def secret_copy(name: str, data: bytes) -> str | None:
@@ -92,18 +93,11 @@ def secret_copy(name: str, data: bytes) -> str | None:
 
 def _by_content(path: str, name: str) -> str | None:
     """Name the kind of secret in a file, such as "a wallet", if any. Mostly reads its start. Blocking."""
-    try:
-        descriptor = system.open_descriptor(path)
-    except OSError:
-        return None
-    try:
-        head = os.read(descriptor, HEAD_BYTES)
+    with unless_absent(path), open_regular(path) as file:
+        head = file.read(HEAD_BYTES)
 
         def whole() -> bytes:
-            return system.read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
+            return system.read_at(file.fileno(), WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
 
         return secret_content(name, head, whole)
-    except OSError:
-        return None
-    finally:
-        os.close(descriptor)
+    return None

@@ -12,6 +12,7 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.sites.sources import (
+    EXCLUDING,
     as_list,
     as_mapping,
     as_text,
@@ -66,15 +67,16 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     """Detect a wiki or documentation site, such as MkDocs, in `folder`. Return its layout, or None.
 
     `names` are the folder's entries. With `guesses`, page names like `Home.md` and `Getting-Started.md` are
-    enough to detect a GitHub wiki.
+    enough to detect a GitHub wiki. Unreadable settings raise OSError.
     """
     if ".pkn-export.json" in names:
         return None
     if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
         return _mkdocs(config, folder)
     if hosting := _named(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
-        config = _inner(folder, as_text(as_mapping(settings_at(hosting).get("mkdocs")).get("configuration")))
-        if text_at(config):
+        settings = settings_at(hosting, strict=True)
+        config = _inner(folder, as_text(as_mapping(settings.get("mkdocs")).get("configuration")))
+        if text_at(config, strict=True):
             return replace(_mkdocs(config, folder), was_plain=True)
     if config := _named(folder, names, *_DOCUSAURUS, *(_SIDEBARS if "docs" in names else ())):
         return _docusaurus(config)
@@ -83,10 +85,12 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     if sphinx := _sphinx(folder, folder, names):
         return sphinx
     if ".gitbook.yaml" in names:
-        settings = settings_at(folder / ".gitbook.yaml")
+        settings = settings_at(folder / ".gitbook.yaml", strict=True)
         docs = _inner(folder, as_text(settings.get("root")))
         return Layout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
-    if "SUMMARY.md" in names and (".gitbook" in names or text_at(folder / "SUMMARY.md").count("](") > 1):
+    if "SUMMARY.md" in names and (
+        ".gitbook" in names or text_at(folder / "SUMMARY.md", strict=True).count("](") > 1
+    ):
         return Layout(Generator.GITBOOK, folder, folder)
     if _is_wiki_js(folder, names):
         return Layout(Generator.WIKI_JS, folder, folder, was_plain=True)
@@ -100,7 +104,7 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
 def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> Layout | None:
     if toc := _named(docs, names, "_toc.yml", "myst.yml"):
         return Layout(Generator.SPHINX, top, docs, toc)
-    if "conf.py" not in names or not _SPHINX_SETTING.search(source := text_at(docs / "conf.py")):
+    if "conf.py" not in names or not _SPHINX_SETTING.search(source := text_at(docs / "conf.py", strict=True)):
         return None
     start = _setting(source, "(?:root|master)_doc") or "index"
     root = first_of(docs, (f"{name}{end}" for name in (start, "contents") for end in (".md", ".rst")))
@@ -117,24 +121,22 @@ def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
 
 
 def _mkdocs(config: Path, top: Path) -> Layout:
-    settings = settings_at(config)
+    settings = settings_at(config, strict=True)
     plugins = settings.get("plugins")
     redirects: dict[str, Value] = {}
     for plugin in as_list(plugins) or [plugins]:
         redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
     docs = _inner(top, f"{config.parent.relative_to(top)}/{as_text(settings.get('docs_dir')) or 'docs'}")
-    if config.parent != top and not names_in(docs):
+    if config.parent != top and not names_in(docs, strict=True):
         docs = top  # The build makes that folder, as a link to the repository.
-    lines = (
-        line for key in ("exclude_docs", "draft_docs") for line in as_text(settings.get(key)).split("\n")
-    )
+    lines = (line for key in EXCLUDING for line in as_text(settings.get(key)).split("\n"))
     excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
     address = as_text(settings.get("site_url"))
     return Layout(Generator.MKDOCS, top, docs, config, address, redirects, excluded)
 
 
 def _docusaurus(config: Path) -> Layout:
-    home, source = config.parent, text_at(config) if config.name in _DOCUSAURUS else ""
+    home, source = config.parent, text_at(config, strict=True) if config.name in _DOCUSAURUS else ""
     stated = _DOCS_PATH.search(source)
     docs = _inner(home.parent, f"{home.name}/{stated[1] if stated else 'docs'}")
     url = _setting(source, "url")

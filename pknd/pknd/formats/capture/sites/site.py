@@ -16,6 +16,7 @@ from urllib.parse import quote, unquote
 from pkn_protocol.file_formats import note_suffixes
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.folder import HiddenFiles, walk
+from pknd.formats.capture.files.ignore_rules import IgnoreRules, stated_rules
 from pknd.formats.capture.sites.generators import Generator, Layout
 from pknd.formats.capture.sites.sources import Page, as_text, joined_path, text_at
 from pknd.formats.capture.syntax.comments import without_comments
@@ -99,17 +100,13 @@ class Site:
         return Counter(leading_heading(read_front_matter(text_at(path)).body)[1] for path in self.pages)
 
     @cached_property
-    def unpublished(self) -> frozenset[Path]:
-        """The pages that the site's configuration excludes from publication."""
-        from pathspec import GitIgnoreSpec
+    def _exclusions(self) -> IgnoreRules:
+        return stated_rules(self.docs, "\n".join(self.layout.excluded))
 
-        if not self.layout.excluded:
-            return frozenset()
-        try:
-            spec = GitIgnoreSpec.from_lines(self.layout.excluded)
-        except ValueError:
-            return frozenset()
-        return frozenset(one for one in self._documents() if spec.match_file(one.relative_to(self.docs)))
+    def excludes(self, page: Path) -> bool:
+        """Tell whether the site's configuration excludes a page from publication."""
+        is_subject = self.layout.excluded and page.is_relative_to(self.docs)
+        return bool(is_subject and self._exclusions.ignoring(str(page), is_folder=False))
 
     def title(self, path: Path) -> str:
         """Return a link text for `path`: its title. A private, untitled or wiki page gets its file name."""
@@ -119,7 +116,7 @@ class Site:
         return spaced_name(path) if path in self.pages else path.name
 
     def may_quote(self, path: Path) -> bool:
-        is_published = path.is_relative_to(self.root) and path in self.pages and path not in self.unpublished
+        is_published = path.is_relative_to(self.root) and path in self.pages and not self.excludes(path)
         return is_published and self.pages[path].title is not None
 
     def included(self, target: str, page: Path) -> tuple[Path, str] | None:

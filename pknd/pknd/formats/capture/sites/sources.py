@@ -1,9 +1,13 @@
-"""Size-limited reading of a site's configuration and pages. An unreadable file counts as empty."""
+"""Size-limited reading of a site's configuration and pages.
+
+An unreadable file counts as empty. With `strict`, for files that may restrict others, it raises OSError.
+"""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
@@ -15,20 +19,22 @@ from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import read_error, unless_absent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.encodings import decode_other
 from pknd.formats.capture.syntax.headings import leading_heading
 
+EXCLUDING = ("exclude_docs", "draft_docs")
+"""The settings by which MkDocs leaves out pages."""
 
-def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES) -> str:
+
+def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool = False) -> str:
     """Read the beginning of a text file. A symbolic link is not followed."""
-    try:
-        if path.is_symlink():
-            return ""
-        with open_regular(path) as file:
-            data = file.read(most_bytes)
-    except (OSError, ValueError):
-        return ""
+    data = b""
+    with suppress(ValueError, *(() if strict else (OSError,))), unless_absent(path):
+        if not path.is_symlink() and path.is_file():
+            with open_regular(path) as file:
+                data = file.read(most_bytes)
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError:
@@ -36,21 +42,23 @@ def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES) -> str:
     return text.replace("\r\n", "\n")
 
 
-def settings_at(path: Path) -> dict[str, Value]:
+def settings_at(path: Path, *, strict: bool = False) -> dict[str, Value]:
     """Read a YAML or JSON mapping. All values are strings, and tags such as `!ENV` have no effect."""
+    text = text_at(path, strict=strict)
     try:
         # Tabs indent JSON, and YAML refuses them.
-        found = yaml.load(text_at(path).expandtabs(2), yaml.BaseLoader)  # noqa: S506 - it makes no objects
+        found = yaml.load(text.expandtabs(2), yaml.BaseLoader)  # noqa: S506 - it makes no objects
     except (yaml.YAMLError, RecursionError):
+        if strict and any(key in text for key in EXCLUDING):
+            raise read_error(path, "it is not valid YAML") from None
         return {}
     return found if isinstance(found, dict) else {}
 
 
-def names_in(folder: Path) -> frozenset[str]:
-    try:
+def names_in(folder: Path, *, strict: bool = False) -> frozenset[str]:
+    with suppress(*(() if strict else (OSError,))), unless_absent(folder):
         return frozenset(os.listdir(folder))  # noqa: PTH208 - only the names are needed
-    except OSError:
-        return frozenset()
+    return frozenset()
 
 
 def first_of(folder: Path, names: Iterable[str]) -> Path | None:

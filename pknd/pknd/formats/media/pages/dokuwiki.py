@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
+from unicodedata import normalize
 from urllib.parse import quote, unquote
 
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.capture.files.regular_files import NotRegular, open_regular
+from pknd.formats.capture.files.unreadable import is_there
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.facts import PICTURE_TYPES
 from pknd.formats.media.pages.tidying import href, tidied
@@ -41,18 +44,27 @@ def _is_data(folder: Path) -> bool:
     return (
         (folder / "pages").is_dir()
         and (folder.name == "data" or (folder / "attic").is_dir() or _rules_of(folder) is not None)
-        and next((folder / "pages").rglob("*.txt"), None) is not None
+        and any(_texts_in(folder / "pages"))
         and (
             any((folder / one).is_dir() for one in ("attic", "meta", "media_attic"))
             or _rules_of(folder) is not None
-            or any(map(_has_heading, (folder / "pages").rglob("*.txt")))
+            or any(map(_has_heading, _texts_in(folder / "pages")))
         )
     )
 
 
+def _texts_in(folder: Path) -> Iterator[Path]:
+    """Yield the text files below a folder. `rglob` would take an unreadable folder for an empty one."""
+    for path in folder.iterdir():
+        if path.suffix == ".txt":
+            yield path
+        elif path.is_dir() and not path.is_symlink():
+            yield from _texts_in(path)
+
+
 def _rules_of(data: Path) -> Path | None:
     places = (one / "acl.auth.php" for one in (data.parent / "conf", data / "conf", data.parent, data))
-    return next(filter(Path.exists, places), None)
+    return next(filter(is_there, places), None)
 
 
 def _has_heading(path: Path) -> bool:
@@ -78,19 +90,16 @@ def is_machinery(path: Path, data: Path) -> bool:
 
 class Access:
     """The access control list of a wiki. A page is restricted if a reader of the wiki as a whole cannot
-    read it. In doubt it is."""
+    read it. In doubt it is. An unreadable list raises OSError."""
 
     def __init__(self, data: Path) -> None:
         self._data = data
         self._rules: dict[str, dict[str, int]] = defaultdict(dict)
         rules = _rules_of(data)
-        try:
-            text = "* @ALL 1" if rules is None else rules.read_text("utf-8-sig", "replace")
-        except OSError:
-            text = ""
+        text = "* @ALL 1" if rules is None else rules.read_text("utf-8-sig", "replace")
         for line in text.splitlines():
             if len(fields := line.partition("#")[0].split()) == 3:
-                self._rules[unquote(fields[0]).lower()][fields[1]] = (
+                self._rules[normalize("NFC", unquote(fields[0])).lower()][fields[1]] = (
                     int(fields[2]) if fields[2].isdecimal() and len(fields[2]) < 10 else 0
                 )
         readers = {who for who, level in self._rules["*"].items() if level}
@@ -103,7 +112,7 @@ class Access:
     def is_restricted(self, path: Path) -> bool:
         if not path.is_relative_to(self._data) or len(parts := path.relative_to(self._data).parts) < 2:
             return False
-        kind, *names = (unquote(one).lower() for one in parts)
+        kind, *names = (normalize("NFC", unquote(part)).lower() for part in parts)
         scopes = [":".join([*names[:length], "*"]) for length in reversed(range(len(names)))]
         if kind == "pages":
             scopes.insert(0, ":".join(names).removesuffix(".txt"))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
+from unicodedata import normalize
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
@@ -68,8 +69,9 @@ def titled(db: sqlite3.Connection, title: str) -> list[Held]:
     found = [
         (one, one.record.body.title) for one in map(held_of_row, rows) if isinstance(one.record.body, Item)
     ]
-    same = [one for one, has in found if has == title] or [
-        one for one, has in found if has.casefold() == title.casefold()
+    composed = normalize("NFC", title)
+    same = [held for held, has in found if normalize("NFC", has) == composed] or [
+        held for held, has in found if normalize("NFC", has).casefold() == composed.casefold()
     ]
     return list({one.record.item_id: one for one in same}.values())
 

@@ -1,0 +1,63 @@
+"""Failed reads. An absent file restricts nothing, but an unreadable one might, so other files wait for it."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.files.regular_files import NotRegular
+
+UNREADABLE = "unreadable"
+_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
+
+
+@contextmanager
+def unless_absent(path: Path | str) -> Iterator[None]:
+    """Skip the rest of a block if there is no such file. Any other OSError is raised, and names the file."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in _ABSENT and not isinstance(error, NotRegular):
+            error.filename = error.filename or path
+            raise
+
+
+def is_there(path: Path | str) -> bool:
+    """Tell whether a file exists. Raises OSError if the system cannot tell."""
+    with unless_absent(path):
+        return bool(os.lstat(path))
+    return False
+
+
+def is_foreign(error: OSError) -> bool:
+    """Tell whether a read was denied because the file belongs to another account, such as a server's."""
+    try:
+        return error.errno == errno.EACCES and os.lstat(error.filename).st_uid != Path.home().stat().st_uid
+    except (OSError, RuntimeError):
+        return False
+
+
+def read_error(path: Path | str, reason: str) -> OSError:
+    return OSError(errno.EIO, reason, path)
+
+
+def cause_of(error: Exception, path: Path) -> OSError | None:
+    """Find the failed read behind an error with the file at `path`."""
+    cause = error if isinstance(error, OSError) else error.__cause__
+    if not isinstance(cause, OSError):
+        return None
+    cause.filename = cause.filename or path
+    return cause
+
+
+def unreadable(path: Path, error: OSError) -> CaptureError:
+    """Explain that a file cannot be read, or waits for the one that `error` names."""
+    name, cause = (os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path))
+    problem = f"{cause} cannot be read: {error.strerror}"
+    if Path(cause) == Path(name):
+        return CaptureError(UNREADABLE, problem, "check its permissions")
+    return CaptureError(UNREADABLE, f"{name} waits, because {problem}", "that may restrict its readers")

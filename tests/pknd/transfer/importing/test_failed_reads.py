@@ -1,0 +1,185 @@
+"""Whichever read fails, no file gets more readers, and all files arrive once it works again."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections import Counter
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from pkn_protocol.control.folders import FollowRequest
+from pknd.storage.store.sources.source_files import audience_of_source, sources_below
+from tests.support.documents import said, word_file
+from tests.support.failing_reads import failing
+from tests.support.folders import KALE, imported, items, write
+from tests.support.foreign_exports import PICTURE, write_notion
+from tests.support.inside import Inside
+from tests.support.settling import settle
+from tests.support.sizes import sizes
+
+PRIVATE = "---\naudience: private\n---\n"
+KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
+_NOTED = {"item": "", "digest": "", "fields": {"title": "Pass", "kind": "file", "audience": "private"}}
+FILES: dict[str, tuple[str | bytes, str | None]] = {
+    ".pknignore": ("journal/\n", None),
+    ".git/info/exclude": ("mine.md\n", None),
+    "mine.md": ("Mine", None),
+    "journal/monday.md": ("![](../rash.png)", None),
+    "rash.png": (PICTURE, "private"),
+    "bread.md": ("![](loaf.png)", "trusted"),
+    "loaf.png": (PICTURE, "trusted"),
+    "alone.png": (PICTURE, "trusted"),
+    "key.txt": (KEY, None),
+    "sub/.gitignore": ("pay.md\n", None),
+    "sub/pay.md": ("Pay", None),
+    "sub/diary.md": (PRIVATE + "![[scan.png]] ![[loaf.png]] [[letter.docx]]", "private"),
+    "scan.png": (PICTURE, "private"),
+    "letter.docx": (word_file(said("Dear Ida")), "private"),
+    "saved/.pkn-export.json": (json.dumps({"files": {"pass.png": _NOTED}}), None),
+    "saved/pass.png": (PICTURE, "private"),
+    "site/mkdocs.yml": ("site_name: S\nexclude_docs: |\n  plan.md\n", None),
+    "site/docs/index.md": ("Welcome", "trusted"),
+    "site/docs/plan.md": ("Plan", "private"),
+    "book/conf.py": ("project = 'B'\nexclude_patterns = ['later.md']\n", None),
+    "book/later.md": ("Later", "private"),
+    "doku/conf/acl.auth.php": ("* @ALL 1\nboard:* @ALL 0\n", None),
+    "doku/data/pages/board/fees.txt": ("Fees", "private"),
+    "doku/data/media/logo.png": (PICTURE, "trusted"),
+    "chat/channels.json": ('[{"id": "C1", "name": "general"}]', "private"),
+    "chat/general/2024-01-01.json": ('[{"type": "message", "ts": "1.1", "text": "Hi"}]', "private"),
+    "chat/general/minutes.md": ("Minutes", "private"),
+}
+"""The content and the audience of each file."""
+RIGHT = {name: audience for name, (_, audience) in FILES.items() if audience}
+
+
+async def readers(ann: Inside, folder: Path) -> dict[str, str | None]:
+    def read(db: sqlite3.Connection) -> dict[str, str | None]:
+        sources = sources_below(db, folder)
+        return {file.path.relative_to(folder).as_posix(): audience_of_source(db, file) for file in sources}
+
+    return await ann.env.store.read(read)
+
+
+async def follow(ann: Inside, folder: Path) -> None:
+    async for _ in ann.daemon.transfer.folders.follow(FollowRequest(str(folder), None, 0.5, pages=True)):
+        pass
+
+
+async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter[str]:
+    new = write(place / "new", {name: content for name, (content, _) in FILES.items()})
+    top = write(place / "notes", {"kale.md": KALE})
+    ann, folder = Inside("Ann", place), top / "all"
+    if how == "followed":
+        async with ann.running():
+            await follow(ann, top)
+    new.rename(folder)
+    async with ann.running():
+        with failing(folder, name, turn) as reads:
+            if how == "followed":
+                await settle()
+                failed = str((await ann.daemon.transfer.folders.listed()).folders[0].failed)
+            else:
+                failed = str((await imported(ann, folder, pages=True))["failed"])
+        found = await readers(ann, folder)
+        assert found.items() <= RIGHT.items(), (name, turn, found.items() - RIGHT.items())
+        assert found == RIGHT or "It is locked" in failed, (name, turn, RIGHT.keys() - found)
+        await (settle(seconds=30) if how == "followed" else imported(ann, folder, pages=True))
+        assert await readers(ann, folder) == RIGHT, (name, turn)
+    return reads
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("how", ["imported", "followed"])
+@sizes("most", 4, 1000)
+async def test_each_read_fails_in_turn(tmp_path: Path, how: str, most: int) -> None:
+    reads = await trial(tmp_path, how)
+    faults = [(name, turn) for name, count in sorted(reads.items()) for turn in range(count + 1)]
+    Random(how).shuffle(faults)
+    for number, fault in enumerate(faults[:most]):
+        await trial(tmp_path / str(number), how, *fault)
+
+
+@pytest.mark.slow
+async def test_no_lock_changes_what_was_imported(tmp_path: Path) -> None:
+    folder = write(tmp_path / "notes", {name: content for name, (content, _) in FILES.items()})
+    async with (ann := Inside("Ann", tmp_path)).running():
+        with failing(folder) as reads:
+            await imported(ann, folder, pages=True)
+        for name in reads:
+            with failing(folder, name):
+                summary = await imported(ann, folder, pages=True)
+            assert (summary["imported"], summary["gone"], summary["left"]) == (0, [], []), name
+
+
+@pytest.mark.parametrize("name", ["a.md", "a.txt", "a.html", "index.html", "a.json", "a.csv", "a.xml", "sub"])
+async def test_a_locked_file_holds_no_note_and_no_picture_of_a_shared_note(tmp_path: Path, name: str) -> None:
+    files = {"b.md": "![](b.png)", "b.png": PICTURE, "c.md": "C", name.replace("sub", "sub/a.md"): "A"}
+    folder = write(tmp_path / "notes", files)
+    async with (ann := Inside("Ann", tmp_path)).running():
+        with failing(folder, name):
+            assert (await imported(ann, folder))["by_audience"] == {"trusted": 3}
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("..pknignore.icloud", ""),
+        (".diary.md.icloud", ""),
+        (".pkn-export.json", '{"files": {'),
+        ("mkdocs.yml", "exclude_docs: [\n"),
+    ],
+)
+async def test_files_wait_for_a_placeholder_or_damaged_settings(tmp_path: Path, name: str, text: str) -> None:
+    folder = write(tmp_path / "notes", {name: text, "scan.png": PICTURE})
+    async with (ann := Inside("Ann", tmp_path)).running():
+        summary = await imported(ann, folder)
+        assert not summary["imported"] and "waits, because" in str(summary["failed"])
+
+
+@pytest.mark.slow
+async def test_an_export_never_comes_as_a_plain_file(tmp_path: Path) -> None:
+    write_notion(export := tmp_path / "notion.zip")
+    async with (ann := Inside("Ann", tmp_path)).running():
+        for turn in range(6):
+            with failing(tmp_path, export.name, turn):
+                summary = await imported(ann, export)
+            assert not summary["imported"] and "It is locked" in str(summary["failed"])
+
+
+@pytest.mark.slow
+async def test_a_renamed_private_note_waits_until_it_can_be_compared(tmp_path: Path) -> None:
+    folder, ann = write(tmp_path / "notes", {"kale.md": KALE}), Inside("Ann", tmp_path)
+    async with ann.running():
+        await imported(ann, folder, audience="private")
+        await follow(ann, folder)
+    (folder / "kale.md").unlink()
+    write(folder, {"winter.md": KALE + "\nSo do leeks.\n"})
+    # The look for secrets and the look for changes come before the comparison.
+    with failing(folder, "winter.md", 3):
+        async with ann.running():
+            await settle(seconds=30)
+            assert (await readers(ann, folder))["winter.md"] == "private"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [".pknignore", "diary.md"])
+async def test_the_status_names_the_file_that_a_folder_waits_for(tmp_path: Path, name: str) -> None:
+    folder, ann = write(tmp_path / "notes", {"kale.md": KALE}), Inside("Ann", tmp_path)
+    async with ann.running():
+        await follow(ann, folder)
+    write(
+        folder,
+        {".pknignore": "diary.md", "diary.md": "![](a.png)", "a.png": PICTURE}
+        if name[0] == "."
+        else {name: PRIVATE + "![](a.png)", "a.png": PICTURE},
+    )
+    with failing(folder, name):
+        async with ann.running():
+            await settle(seconds=30)
+            [alert] = await ann.daemon.transfer.folders.alerts()
+            assert name in alert.text and set(await items(ann)) == {"Kale"}
