@@ -146,11 +146,16 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
         app.note(f"it was published before; this is its next version: {typed(_history(published))}")
 
 
-def _send_asking(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
-    """Send a request, and ask if it holds keys. The daemon checks the readers before the keys."""
+def _send_asking(
+    app: App, common: PublishRequest, source: dict[str, str], *, is_old: bool = False
+) -> JsonObject:
+    """Send a request, and ask if it holds keys or covered pictures. The daemon checks the readers first."""
     try:
-        return _send(app, common, source)
+        return _send(app, replace(common, can_ask="path" in source and can_ask() and not is_old), source)
     except Failure as failure:
+        if failure.is_unknown_key("can_ask"):
+            # An older daemon is still running.
+            return _send_asking(app, common, source, is_old=True)
         if failure.code != ErrorCode.CONFIDENTIAL or not can_ask():
             raise
         app.note(failure.message)

@@ -60,6 +60,8 @@ class PublishRequest:
     """The readers of this question may pass it on to a friend, with the user's name."""
     replace_page: bool = False
     """Save the fetched page even if it is much shorter than the saved one."""
+    can_ask: bool = False
+    """The client can ask its user. A page that shows what a shape has covered then needs `secret` too."""
 
 
 @dataclass(frozen=True, slots=True)

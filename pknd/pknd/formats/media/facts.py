@@ -58,6 +58,8 @@ class Facts:
     pictures: tuple[str, ...] = ()
     lost_words: tuple[str, ...] = ()
     lost_pictures: int | None = None
+    covered: tuple[str, ...] = ()
+    """The numbers of the pictures that a shape may cover, from 1."""
 
     def title_of(self, name: str) -> str:
         """Choose a file's title. One that was made from an older file may still state that one's."""
@@ -69,11 +71,22 @@ class Facts:
     def warnings(self) -> tuple[str, ...]:
         """Warn the user of the parts that anybody with the file can uncover."""
         if not self.hidden:
-            return ()
+            return cover_warnings(self.covered)
         return (
+            *cover_warnings(self.covered),
             f"the file still holds {', '.join(self.hidden)}; pkn leaves that out of pages and search,"
             " but each reader can save the file and see it",
         )
+
+
+def cover_warnings(numbers: tuple[str, ...]) -> tuple[str, ...]:
+    if not numbers:
+        return ()
+    pictures = f"picture{'s' * (len(numbers) > 1)} {', '.join(numbers)}"
+    return (
+        f"a shape may cover a part of its {pictures}, but pkn shows that part to every reader;"
+        " to hide it, paint over it in the picture itself",
+    )
 
 
 def packed(facts: Facts) -> bytes:
@@ -92,11 +105,12 @@ def unpacked(data: bytes) -> Facts:
     for number in map(given.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    for key in ("hidden", "pictures", "lost_words"):
+    for key in ("hidden", "pictures", "lost_words", "covered"):
         if not isinstance(given[key], list):
             raise ValueError(f"{key} is no list")
         given[key] = tuple(given[key])
-    texts = (given["title"], given["text"], given["html"], *given["pictures"], *given["lost_words"])
+    names = given["pictures"] + given["lost_words"] + given["covered"]
+    texts = (given["title"], given["text"], given["html"], *names)
     if not all(isinstance(one, str) for one in texts) or type(given["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")
     # Lone surrogates raise a ValueError here, and not later in the store.

@@ -14,7 +14,7 @@ from urllib.parse import quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.steps import Notice
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.file_formats import WRITTEN, note_suffixes
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
@@ -24,8 +24,8 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.formats.capture.captured import ItemKind
-from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.media.facts import Facts
+from pknd.formats.capture.files.reading import capture_file, file_name
+from pknd.formats.media.facts import Facts, cover_warnings
 from pknd.formats.media.pages.converter import MOST_BYTES, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
@@ -46,7 +46,7 @@ from pknd.library.sources.files import file_now
 from pknd.library.sources.places import canonical
 from pknd.library.sources.publish import Given, Unchanged, plan, with_fields
 from pknd.social.circles.read_only import only_reads
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get
@@ -131,6 +131,13 @@ class DocumentPages:
         )
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, None, draft.audience)
+            if (
+                request.can_ask
+                and draft.audience != PRIVATE
+                and (covers := cover_warnings(page.losses.covered))
+            ):
+                problem = f"{file_name(path)}: {covers[0]}"
+                raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
         known = await store.read(partial(_pictures_before, draft=draft, page=page))
         record, notes = await self._publish(draft, page, path, known)
         said = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
@@ -211,7 +218,8 @@ class DocumentPages:
         [made] = await self._publisher.publish([replace(draft, targets=targets if items else None)])
         for upload in uploads.values():
             await upload.publish()
-        return made.record, (*notes, *(said for one in uploads.values() for said in one.warnings))
+        notes += (said for upload in uploads.values() for said in upload.warnings)
+        return made.record, tuple(dict.fromkeys(notes))
 
 
 def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: Page) -> dict[str, Cid]:

@@ -27,6 +27,7 @@ from pknd.formats.capture.files.reading import capture_file, file_name, shown
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.lost_words import lost_words_warning
+from pknd.formats.media.facts import cover_warnings
 from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
@@ -67,6 +68,8 @@ class Conversions:
 
     lost_pictures: dict[Path, int] = field(default_factory=dict)
     """The number of pictures that each page cannot show."""
+    covers: dict[Path, str] = field(default_factory=dict)
+    """The warning for each page whose pictures may lack a covering shape."""
     _pages: dict[Path, Captured | DomainError | OSError] = field(default_factory=dict)
     _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
     """The converted file, and where the bytes lie, by the path that its page links to."""
@@ -154,6 +157,8 @@ class Conversions:
                 self._warnings[path] = "it" + error.message.removeprefix(shown(path))
             return
         self._pages[path] = page.captured
+        for warning in cover_warnings(page.losses.covered):
+            self.covers[path] = warning
         self.lost_pictures[path] = page.losses.pictures
         omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
         if page.losses.words:

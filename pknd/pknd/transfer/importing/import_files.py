@@ -64,7 +64,7 @@ from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
 from pknd.transfer.importing.team_wikis import restore_wikis
 from pknd.transfer.importing.unfolded import Unfolded
-from pknd.transfer.importing.withheld import kept_narrow, withheld_files
+from pknd.transfer.importing.withheld import kept_narrow, uncovered_pictures, withheld_files
 
 _READ_AT_ONCE = 128
 _MANY_FILES = 5000
@@ -235,6 +235,7 @@ class Importer:
         await asyncio.to_thread(survey.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
         planned = await asyncio.to_thread(self._plan, survey, request)
         withheld = await asyncio.to_thread(withheld_files, survey, people, refuses=chosen is None)
+        uncovered = uncovered_pictures(survey, planned.new)
         writer = BatchWriter(
             self._env,
             self._publisher,
@@ -307,7 +308,7 @@ class Importer:
                 *_notes(survey, new),
                 *withheld,
                 *kept_narrow(survey, {**planned.same, **new}, people),
-                *done.notes,
+                *(note for note in done.notes if not _repeats(note, uncovered)),
                 *more,
                 *planned.placing.notes,
                 *await self._env.store.read(lambda db: list(dead_links(db, people, survey, new))),
@@ -329,7 +330,7 @@ class Importer:
             with_place=0 if traces else _with_place(survey, new),
             continued=tuple(planned.continued.values()),
             unconfirmed=tuple(planned.unconfirmed),
-            cautions=planned.cautions,
+            cautions=(*uncovered, *planned.cautions),
             account=await self._env.store.read(lambda db: account_of(db, survey, planned.same | new, people)),
         )
 
@@ -468,6 +469,11 @@ def _respelled(request: ImportRequest) -> ImportRequest:
     paths = dict.fromkeys(map(str, join_exports([canonical(Path(path)) for path in request.paths])))
     also = tuple(str(canonical(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=also)
+
+
+def _repeats(note: FileNote, cautions: Sequence[FileNote]) -> bool:
+    """Tell whether an attached original repeats the warning of its page."""
+    return any(note.note == said.note and Path(note.path).name == Path(said.path).name for said in cautions)
 
 
 def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
-from pkn_protocol.control.work import FileNote
+from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.planning import Plan
@@ -40,6 +40,27 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
         step = _sharing(one, wanted, people) if survey.widen is None else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
+    return notes
+
+
+def uncovered_pictures(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
+    """Warn of pages that would show others what a shape has covered.
+
+    A follower can ask nobody. So a page with new pictures is taken out of `new`, and waits.
+    """
+    conversions, notes = survey.unfolded.conversions, []
+    for number, plan in list(new.items()) if conversions.covers else ():
+        if plan.audience == PRIVATE or not (warning := conversions.covers.get(plan.file.path)):
+            continue
+        links = (link for link in survey.files[number].links if isinstance(link, int) and link in new)
+        attached = [link for link in links if survey.path(link) in conversions.attached]
+        if survey.keeps and any(new[link].source is None for link in attached):
+            problem = f"{warning}; to share it as it is, import its folder as pages"
+            survey.failed.append(FailedFile(shown(plan.file.path), problem))
+            for waiting in (number, *attached):
+                del new[waiting]
+        else:
+            notes.append(FileNote(shown(plan.file.path), warning))
     return notes
 
 

@@ -284,6 +284,39 @@ def test_a_private_page_of_notion_gives_no_row_away(tmp_path: Path) -> None:
     assert (out.folder / "Talk.md").read_text() == talk
 
 
+@pytest.mark.parametrize("folder", ["Debts", "Untitled"])
+def test_the_rows_of_a_private_database_stay_private_with_their_titles(tmp_path: Path, folder: str) -> None:
+    diary, debts, ida, letter, tasks, call = (sign * 32 for sign in "abcdef")
+    relation = f"Idaqq [1] (https://www.notion.so/Idaqq-{ida}?pvs=21)"
+    files = {
+        f"Diary {diary}.md": f"# Diary\n\n#private\n\n[Debts](Diary/Debts%20{debts}.csv)",
+        f"Diary/Debts {debts}.csv": "Name,Sum\nIdaqq [1],7\n",
+        f"Diary/{folder}/Idaqq {ida}.md": "# Idaqq [1]\n\nSum: 7\n",
+        f"Diary/{folder}/Idaqq/Letter {letter}.md": "# Letter\n\nqq\n",
+        f"Tasks {tasks}.csv": f"Name,Tags\nCall,{relation}\n",
+        f"Tasks/Call {call}.md": f"# Call\n\nTags: {relation}\n\nSee [Idaqq [1]](Idaqq%20{ida}.md).",
+    }
+    made.write_zip(tmp_path / "a.zip", files)
+    out = unfolded(tmp_path / "a.zip")
+    rows = {f"Diary/{folder}/Idaqq.md", f"Diary/{folder}/Idaqq/Letter.md"}
+    assert set(out.private) == {"Diary/Debts.md", "Tasks.csv", *rows}
+    assert "Idaqq" in (out.folder / "Diary/Debts.md").read_text()
+    for name in ("Tasks.md", "Tasks/Call.md"):
+        assert "qq" not in (text := (out.folder / name).read_text()) and "| (private) |" in text
+
+
+def test_the_rows_in_a_private_html_page_of_notion_stay_private(tmp_path: Path) -> None:
+    page = '<h1 class="page-title">{}</h1><div class="page-body">{}</div>'.format
+    row = f'<tr><td class="cell-title"><a href="Diary/Debts/Ida%20{"b" * 32}.html">Ida</a><td>7</tr>'
+    files = {
+        f"Diary {'a' * 32}.html": page("Diary", f"<p>So #private</p><table><tr><th>Name<th>Sum{row}</table>"),
+        f"Diary/Debts/Ida {'b' * 32}.html": page("Ida", "Seven"),
+    }
+    made.write_zip(tmp_path / "a.zip", files)
+    out = unfolded(tmp_path / "a.zip")
+    assert set(out.private) == {"Diary/Debts/Ida.md"} and "Ida" in (out.folder / "Diary.md").read_text()
+
+
 @pytest.mark.parametrize("has_csv", [False, True])
 def test_a_database_in_an_html_export_of_notion(tmp_path: Path, has_csv: bool) -> None:
     home, tasks, paint, pay = (sign * 32 for sign in "abcd")

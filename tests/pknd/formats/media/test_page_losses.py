@@ -102,6 +102,27 @@ def test_a_cropped_picture_is_cropped(convert: Convert) -> None:
         assert not convert(".docx", drawing(blip(name), {name: b"<svg/>"})).pictures
 
 
+def test_a_picture_under_a_shape_is_named(convert: Convert) -> None:
+    png, blip = {"a.png": screenshot("PNG")}, '<blip r:embed="a.png"/>'
+    drawn = "<w:p><w:r><w:drawing>{}</w:drawing></w:r></w:p>".format
+    frame = '<frame><image href="a.png"/></frame>'
+    for shape, covered in (
+        ('<v:rect style="position:absolute"/>', ("2",)),
+        ("<anchor><wsp><spPr/></wsp></anchor>", ("2",)),
+        (f"<anchor><wrapNone/>{blip}</anchor>", ("2",)),
+        ('<v:rect style="position:absolute" filled="f"/>', ()),
+        ("<anchor><wsp><spPr><noFill/></spPr></wsp></anchor>", ()),
+    ):
+        body = drawn(blip) + said("Words") * 9 + drawn(blip) + drawn(shape)
+        assert convert(".docx", word_file(body, png)).losses.covered == covered
+    for suffix, data in (
+        (".odt", odf("", png, f"<body><p>{frame}<custom-shape/></p></body>")),
+        (".rtf", rb"{\rtf1{\shp{\*\shpinst}}{\pict\pngblip %b}}" % png["a.png"].hex().encode()),
+        (".html", b'<div><img src="a.png"><b style="position:absolute;background:#000"></b></div>'),
+    ):
+        assert "a part of its picture 1," in next(convert(suffix, data).losses.warnings())
+
+
 def test_missing_pictures_and_words_are_told(convert: Convert) -> None:
     for suffix, data, told in (
         (".docx", drawing('<blip r:embed="a.emf"/><chart r:id="c"/>', {"a.emf": b""}), "2 pictures"),

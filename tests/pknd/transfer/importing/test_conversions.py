@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import ItemDetail, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pknd.base.errors import DomainError
 from tests.support.authoring import seen
 from tests.support.documents import handbook, word_file
 from tests.support.folders import imported, items, write
@@ -107,6 +109,31 @@ async def test_a_colleague_reads_documents_and_makes_a_page_of_one(tmp_path: Pat
         await browser.send(f"/items/{rules.item}/page")
         await settle()
         assert rules.item in (await titled(ann, "Rules")).targets.values()
+
+
+@pytest.mark.slow
+async def test_a_covered_picture_is_not_shared_without_a_warning(tmp_path: Path) -> None:
+    shapes = '<v:imagedata r:id="a.png"/><v:rect style="position:absolute"/>'
+    guide = word_file(f"<w:p><w:r><w:pict>{shapes}</w:pict></w:r></w:p>", {"a.png": PNG})
+    folder, ann = write(tmp_path / "in", {"a.md": "# A"}), Inside("Ann", tmp_path)
+    async with ann.running() as daemon:
+        async for _ in daemon.transfer.folders.follow(FollowRequest(str(folder), None, 0.5, pages=True)):
+            pass
+    write(folder, {"guide.docx": guide})
+    async with ann.running() as daemon:
+        await settle()
+        assert "picture 1" in (await daemon.transfer.folders.listed()).folders[0].failed[0].error
+        with pytest.raises(DomainError, match=r"guide\.docx: a shape"):
+            await daemon.library.items.publish(
+                PublishRequest(str(folder / "guide.docx"), kind=Kind.PAGE, can_ask=True)
+            )
+        assert set(await items(ann)) == {"A"}
+        for dry_run in (True, False):
+            summary = await imported(ann, folder, pages=True, dry_run=dry_run)
+            assert summary["imported"] == 3 and "guide.docx" in summary["cautions"][0]["path"]
+            assert str(summary).count("picture 1") == 1
+        await settle(seconds=30)
+        assert not (await daemon.transfer.folders.listed()).folders[0].failed
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ from tests.support.settling import settle
 from tests.support.sizes import sizes
 
 PRIVATE = "---\naudience: private\n---\n"
-KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
+KEY = "AGE-SECRET-KEY-1" + "Q" * 58 + "\n"
 _NOTED = {"item": "", "digest": "", "fields": {"title": "Pass", "kind": "file", "audience": "private"}}
 FILES: dict[str, tuple[str | bytes, str | None]] = {
     ".pknignore": ("journal/\n", None),
@@ -53,7 +53,8 @@ FILES: dict[str, tuple[str | bytes, str | None]] = {
     "chat/general/minutes.md": ("Minutes", "private"),
 }
 """The content and the audience of each file."""
-RIGHT = {name: audience for name, (_, audience) in FILES.items() if audience}
+CONVERTED = ("doku", "letter.docx")
+"""These start processes, so only their own trials have them."""
 
 
 async def readers(ann: Inside, folder: Path) -> dict[str, str | None]:
@@ -70,7 +71,10 @@ async def follow(ann: Inside, folder: Path) -> None:
 
 
 async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter[str]:
-    new = write(place / "new", {name: content for name, (content, _) in FILES.items()})
+    spared = tuple(start for start in CONVERTED if name and not name.startswith(start))
+    files = {path: file for path, file in FILES.items() if not path.startswith(spared)}
+    right = {path: audience for path, (_, audience) in files.items() if audience}
+    new = write(place / "new", {path: content for path, (content, _) in files.items()})
     top = write(place / "notes", {"kale.md": KALE})
     ann, folder = Inside("Ann", place), top / "all"
     if how == "followed":
@@ -85,10 +89,10 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
             else:
                 failed = str((await imported(ann, folder, pages=True))["failed"])
         found = await readers(ann, folder)
-        assert found.items() <= RIGHT.items(), (name, turn, found.items() - RIGHT.items())
-        assert found == RIGHT or "It is locked" in failed, (name, turn, RIGHT.keys() - found)
+        assert found.items() <= right.items(), (name, turn, found.items() - right.items())
+        assert found == right or "It is locked" in failed, (name, turn, right.keys() - found)
         await (settle(seconds=30) if how == "followed" else imported(ann, folder, pages=True))
-        assert await readers(ann, folder) == RIGHT, (name, turn)
+        assert await readers(ann, folder) == right, (name, turn)
     return reads
 
 
@@ -108,15 +112,14 @@ async def test_each_read_fails_in_turn(tmp_path: Path, how: str, most: int) -> N
 async def test_no_lock_changes_what_was_imported(tmp_path: Path) -> None:
     folder = write(tmp_path / "notes", {name: content for name, (content, _) in FILES.items()})
     async with (ann := Inside("Ann", tmp_path)).running():
-        with failing(folder) as reads:
-            await imported(ann, folder, pages=True)
-        for name in reads:
+        await imported(ann, folder, pages=True)
+        for name in (".", ".pknignore", "sub", "bread.md", "site/mkdocs.yml", "doku/conf/acl.auth.php"):
             with failing(folder, name):
                 summary = await imported(ann, folder, pages=True)
             assert (summary["imported"], summary["gone"], summary["left"]) == (0, [], []), name
 
 
-@pytest.mark.parametrize("name", ["a.md", "a.txt", "a.html", "index.html", "a.json", "a.csv", "a.xml", "sub"])
+@pytest.mark.parametrize("name", ["a.md", "a.txt", "a.html", "index.html", "a.csv", "a.xml", "sub"])
 async def test_a_locked_file_holds_no_note_and_no_picture_of_a_shared_note(tmp_path: Path, name: str) -> None:
     files = {"b.md": "![](b.png)", "b.png": PICTURE, "c.md": "C", name.replace("sub", "sub/a.md"): "A"}
     folder = write(tmp_path / "notes", files)

@@ -47,6 +47,11 @@ _MOST_ROWS, _TABLE_CHARS = 1000, 200_000
 _PRIVATE_ROWS = OmissionKind(
     "row of a database", "rows of databases", "left out of the table, because the row's page may be private"
 )
+_PRIVATE_LINKS = OmissionKind(
+    "link to a private row", "links to private rows", "shown without the row's title"
+)
+_WORDED_LINK = re.compile(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK.pattern)
+_ANY_ID = re.compile("[0-9a-f]{32}")
 _LONG_TABLES = OmissionKind(
     "long database", "long databases", "shown with the first rows; the CSV file has all"
 )
@@ -99,6 +104,10 @@ class _Workspace:
         self._private: dict[str, str] = {}
         """The titles of the pages that narrow their readers, by path."""
         self._linked_from: dict[str, set[str]] = {}
+        self._headings: dict[str, str] = {}
+        """The titles of all pages, by path."""
+        self._shown_in: dict[str, set[str]] = {}
+        """The pages whose tables have a row, by the path of its page."""
         self._with_rows: set[str] = set()
         """The names of the HTML pages that show rows of a database."""
         for name in sorted(self._entries, key=lambda name: (name.count("/"), name.endswith(".csv"))):
@@ -114,26 +123,83 @@ class _Workspace:
                     copy_entry(archive, entry, file, out)
             elif self._paths[name] in fronts:
                 fronts[self._paths[name]] = name
+                self._page(name, is_final=False)
             elif (text := self._page(name, is_final=False)) and name in self._with_rows:
                 yield out.notes
             else:
                 yield self._write(self._paths[name], _key(entry), text)
         # Tables come last, when all private pages are known.
-        for name in sorted(self._with_rows):
+        self._keep_rows_private()
+        for name in sorted(self._with_rows.difference(fronts.values())):
             yield self._write(self._paths[name], _key(self._entries[name][1]), self._page(name))
         for name, path in self._databases.items():
             if page := fronts[path]:
                 key, text = _key(self._entries[page][1]), self._page(page)
             else:
                 key, text = key_of(_key(self._entries[name][1]), "page"), f"# {document_text(_title(name))}"
-            if (sources := self._linked_from.get(path)) and sources <= self._private.keys():
-                out.private[path] = "only private pages show this database"
             table = self._table(name, has_rows=page not in self._with_rows)
             yield self._write(path, key, f"{text.rstrip()}\n\n{table}")
+        linking = {page for path in self._private for page in self._linked_from.get(path, ())}
+        for path in sorted(linking - self._private.keys()):
+            self._hide_private_titles(path)
         pages = [name for name in self._entries if name.lower().endswith(_PAGES)]
         # Notion gives each page an id. Other texts are attached, unless the zip is mostly the user's notes.
         if 2 * len(others := [name for name in pages if not ID.search(name)]) <= len(pages):
             out.pages -= {self._paths[name] for name in others}
+
+    def _keep_rows_private(self) -> None:
+        """Make the databases that only private pages show private, with their rows and the pages below."""
+        tables = {path: name for name, path in self._databases.items()}
+        # An HTML export may have no CSV file.
+        databases = {
+            *tables,
+            *(_parent(row) for row, pages in self._shown_in.items() if _parent(row) in pages),
+        }
+        strays: dict[tuple[str, str], list[str]] = {}
+        for path, title in self._headings.items():
+            if _parent(path) in tables:
+                self._shown_in[path] = {_parent(path)}
+            elif dirname(path) and _parent(path) not in self._headings:
+                # Notion has named the folder of these rows otherwise than their database.
+                strays.setdefault((dirname(dirname(path)), title), []).append(path)
+        for path, name in tables.items() if strays else ():
+            for title, *_ in self._rows(name)[1:]:
+                for row in strays.get((dirname(path), _plain(title)), ()):
+                    self._shown_in.setdefault(row, set()).add(path)
+        for path in sorted({*self._headings, *tables}, key=len):
+            if _parent(path) in self._shown_in:
+                self._shown_in.setdefault(path, {_parent(path)})
+        showing = dict(self._shown_in)
+        for path in databases - showing.keys():
+            inner = path.removesuffix(".md") + "/"
+            linking = {page for page in self._linked_from.get(path, ()) if not page.startswith(inner)}
+            showing[path] = linking or {_parent(path)}
+        private = self._private.keys()
+        while found := [path for path, pages in showing.items() if path not in private and pages <= private]:
+            for path in found:
+                self._private[path] = self._headings.get(path, "")
+                self._out.private[path] = "only private pages show it or its database"
+
+    def _hide_private_titles(self, path: str) -> None:
+        """Rewrite a shared page without the titles that Notion has put into relations and links to rows."""
+        file = self._out.folder / path
+
+        def hide(link: re.Match[str]) -> str:
+            target = normpath(join(dirname(path), unquote(link[1])))
+            if target not in self._private or not (target in self._shown_in or link.string.startswith("|")):
+                return link[0]
+            self._out.omissions.add(_PRIVATE_LINKS, PurePosixPath(path).stem)
+            return "(private)"
+
+        lines = [_WORDED_LINK.sub(hide, line) for line in file.read_bytes().decode().split("\n")]
+        # The front matter repeats the relations.
+        end = lines.index("---", 1) if lines[0] == "---" and "---" in lines[1:] else 0
+        lines[:end] = [line for line in lines[:end] if not _ANY_ID.search(line)]
+        file.write_bytes("\n".join(lines[2:] if lines[:2] == ["---", "---"] else lines).encode())
+
+    def _names_private(self, text: str) -> bool:
+        # An id follows an encoded space.
+        return any(self._by_id.get(key) in self._private for key in _ANY_ID.findall(unquote(text)))
 
     def _write(self, path: str, key: str, text: str) -> int:
         self._out.write(path, key, text.encode())
@@ -186,16 +252,20 @@ class _Workspace:
 
         def shows_row(target: str) -> bool:
             self._with_rows.add(name)
-            title = self._private.get(self._target(name, target) or "")
+            if row := self._target(name, target):
+                self._shown_in.setdefault(row, set()).add(path)
+            title = self._private[row] if row and self._hides(row, path) else None
             if is_final and title:
                 self._out.omissions.add(_PRIVATE_ROWS, title)
             return is_final and not title
 
         if name.lower().endswith(".html"):
             text, columns, lost = page_in_html(text, shows_row)
-            if is_final or name not in self._with_rows:
+            if is_final or not (name in self._with_rows or path.removesuffix(".md") in self._columns):
                 self._out.omissions.add_lost_words(_title(name), lost)
-        title = _plain(text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name))
+        self._headings[path] = title = _plain(
+            text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name)
+        )
         text = with_callouts(with_property_table(text, set(columns), partial(self._knows, name)))
         if is_new and dirname(path) in self._columns:
             self._titles.setdefault(dirname(path), {}).setdefault(title, []).append(path)
@@ -204,14 +274,19 @@ class _Workspace:
             self._private[path] = title
         return self._relinked(text, name)
 
+    def _hides(self, row: str, table: str) -> bool:
+        """Tell whether a table leaves out a row. One that is private only through its table stays."""
+        return row in self._private and not (row in self._out.private and table in self._private)
+
     def _table(self, name: str, *, has_rows: bool) -> str:
         """Write a database as a table that leads to the pages of its rows, and to its file."""
         path, (columns, *rows) = self._databases[name], self._rows(name)
         pages = self._pages_of(path.removesuffix(".md"), columns)
-        private, titles = self._private.keys(), {_plain(row[0]) for row in rows}
+        private = {page for page in self._private if self._hides(page, path)}
+        titles = {_plain(row[0]) for row in rows}
         has_private = not private.isdisjoint(page for namesakes in pages.values() for page in namesakes)
         # The pages may lie in a folder that Notion has named otherwise.
-        elsewhere = (titles - pages.keys()).intersection(self._private.values())
+        elsewhere = (titles - pages.keys()).intersection(self._private[page] for page in private)
         text = table_head([*map(document_text, columns)]) if has_rows else ""
         for number, (title, *values) in enumerate(rows if has_rows else ()):
             namesakes = pages.get(_plain(title), [])
@@ -230,9 +305,11 @@ class _Workspace:
                 text += "\n*The table shows only the first rows.*\n"
                 break
             text += row
-        if not (has_private or elsewhere):
+        with (self._out.folder / self._paths[name]).open(encoding="utf-8", errors="replace") as file:
+            has_relation = bool(private) and path not in self._private and any(map(self._names_private, file))
+        if not (has_private or elsewhere or has_relation):
             return f"{text}\n[All rows as CSV]({href(self._paths[name], path)})\n"
-        self._out.private[self._paths[name]] = "its database has a private page"
+        self._out.private[self._paths[name]] = "its database has or names a private page"
         return text
 
     def _pages_of(self, folder: str, columns: list[str]) -> dict[str, list[str]]:
@@ -277,10 +354,15 @@ class _Workspace:
             if (found := self._target(name, link[1])) is None:
                 return link[0]
             if found != self._paths[name]:
-                self._linked_from.setdefault(found, set()).add(self._paths[name])
+                self._linked_from.setdefault(found, set()).add(self._targets[name])
             return f"]({href(found, self._paths[name])})"
 
         return _LINK.sub(replaced, text)
+
+
+def _parent(path: str) -> str:
+    """Name the page whose folder has a file."""
+    return f"{dirname(path)}.md"
 
 
 def _is_wanted(name: str) -> bool:

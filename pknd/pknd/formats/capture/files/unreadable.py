@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
@@ -15,15 +13,20 @@ UNREADABLE = "unreadable"
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
-@contextmanager
-def unless_absent(path: Path | str) -> Iterator[None]:
+class unless_absent:  # noqa: N801 - as `suppress`
     """Skip the rest of a block if there is no such file. Any other OSError is raised, and names the file."""
-    try:
-        yield
-    except OSError as error:
-        if error.errno not in _ABSENT and not isinstance(error, NotRegular):
-            error.filename = error.filename or path
-            raise
+
+    def __init__(self, path: Path | str) -> None:
+        self._path = path
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, OSError):
+            return False
+        error.filename = error.filename or self._path
+        return error.errno in _ABSENT or isinstance(error, NotRegular)
 
 
 def is_there(path: Path | str) -> bool:

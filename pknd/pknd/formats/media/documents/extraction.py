@@ -65,6 +65,7 @@ class Extraction:
         self.problem: Problem | None = None
         self.lines: list[str] = []
         self.hidden: set[Hidden] = set()
+        self.covered: list[int] = []
         self.layout = element("div") if has_layout else None
         """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
         self.expected = ""
@@ -157,7 +158,15 @@ def document_facts(kind: FileFormat, file: BinaryIO) -> Facts:
     text = "\n\n".join(found.lines)[:TEXT_CHARS]
     problem = found.problem or (None if text else Problem.EMPTY)
     hidden = tuple(one for one in Hidden if one in found.hidden)
-    return Facts(found.title, pages=found.pages, text=text, dated=found.dated, problem=problem, hidden=hidden)
+    return Facts(
+        found.title,
+        pages=found.pages,
+        text=text,
+        dated=found.dated,
+        problem=problem,
+        hidden=hidden,
+        covered=tuple(map(str, found.covered)),
+    )
 
 
 def whole(file: BinaryIO) -> bytes:

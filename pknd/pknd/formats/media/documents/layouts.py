@@ -48,6 +48,7 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
         pictures=tuple(numbers),
         lost_words=lost,
         lost_pictures=lost_pictures,
+        covered=tuple(map(str, found.covered)),
     )
 
 

@@ -20,6 +20,7 @@ from pknd.formats.media.documents.blocks import (
     paragraphs,
     write,
 )
+from pknd.formats.media.documents.covers import covered_in_open_document
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.documents.numbering import Count
 from pknd.formats.media.documents.open_styles import OUTLINE, OpenStyles, is_struck
@@ -68,6 +69,8 @@ def read_open_document(file: BinaryIO, found: Extraction) -> None:
     margins = [blocks.of(one) for one in common.iter("{*}master-page")] if kind.endswith(b".text") else []
     content = package.tree(_CONTENT, found)
     styles.add(content)
+    if not kind.endswith(b".presentation"):
+        found.covered = covered_in_open_document(content, styles.of)
     blocks.is_at_top = True
     found.show(blocks.of(body := next(content.iter("{*}body"), content)), blocks.pages)
     if found.layout is not None:

@@ -9,12 +9,13 @@ from pknd.formats.media.documents.package import attribute, integer, name_of
 OUTLINE = "\0"
 """Name for the list style of headings."""
 _MOST_BASES = 20
+SHAPES = ("custom-shape", "rect", "ellipse", "circle", "polygon", "path")
 _FAMILIES = {
     "p": "paragraph",
     "h": "paragraph",
     "span": "text",
     "a": "text",
-    "frame": "graphic",
+    **dict.fromkeys(("frame", *SHAPES), "graphic"),
     "page": "drawing-page",
 }
 

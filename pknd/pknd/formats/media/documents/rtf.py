@@ -18,6 +18,7 @@ from striprtf.striprtf import remove_pict_groups, rtf_to_text
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.blocks import BULLET, COVERED, Element, element, entry_mark, write
+from pknd.formats.media.documents.covers import covered_in_rtf
 from pknd.formats.media.documents.extraction import Extraction, whole
 from pknd.formats.media.documents.pictures import picture_name
 from pknd.formats.media.facts import Hidden
@@ -70,6 +71,7 @@ def read_rtf(file: BinaryIO, found: Extraction) -> None:
         found.offer_title(_plain("{" + title[1] + "}", encoding))
     if day := _CREATED.search(source):
         found.offer_date(moment_of("-".join(part.zfill(2) for part in day.groups())))
+    found.covered = covered_in_rtf(source)
     pictures: list[str] = [""]
 
     def marked_picture(picture: re.Match[str]) -> str:

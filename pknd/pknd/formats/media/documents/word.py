@@ -15,6 +15,7 @@ from lxml import etree
 
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
+from pknd.formats.media.documents.covers import covered_in_word
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
 from pknd.formats.media.documents.office import (
@@ -52,6 +53,7 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
         part: settler.settled(part) for part in (main, *sorted(related(package, main, *_NOTES).values()))
     }
     _remove_unnamed_notes(trees[main], trees.values())
+    found.covered = covered_in_word(trees[main])
     layout = None
     if found.layout is not None:
         found.expected = "".join(text for tree in trees.values() for text in _all_text(tree))

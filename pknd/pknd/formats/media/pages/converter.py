@@ -23,7 +23,7 @@ from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.syntax.lost_words import lost_words, lost_words_warning, shown_text
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.media.facts import PICTURE_TYPES
+from pknd.formats.media.facts import PICTURE_TYPES, cover_warnings
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import labels_below, project_of
 from pknd.formats.media.pages.losses import lost_by_pandoc
@@ -52,8 +52,11 @@ class Losses:
     pictures: int = 0
     unconverted: list[str] = field(default_factory=list)
     """Names of the templates and plugins that stay as text."""
+    covered: tuple[str, ...] = ()
+    """The numbers of the pictures that may lack a covering shape."""
 
     def warnings(self) -> Iterator[str]:
+        yield from cover_warnings(self.covered)
         if self.words:
             yield lost_words_warning(self.words)
         if self.pictures:
@@ -115,6 +118,7 @@ class PageConverter:
                 clear_hidden(root)
                 pictures.take_inline(root)
                 losses.pictures = len(root.xpath(_UNSHOWN))
+                losses.covered = _covered(root)
             else:
                 root = self._markup(path, syntax, source.replace("\r\n", "\n"), losses)
         if syntax == "mediawiki":
@@ -155,6 +159,7 @@ class PageConverter:
             raise _refusal(path, facts.problem or "it has no text")
         root = _parsed(path, facts.html)
         losses.words, losses.pictures = facts.lost_words, facts.lost_pictures or 0
+        losses.covered = facts.covered
         names = {
             str(number): pictures.add(self._media.picture(name, part, len(data)), suffix_of(name))
             for number, name in enumerate(facts.pictures)
@@ -215,6 +220,12 @@ class _Pictures:
                 except ValueError:
                     data = None
                 picture.set("src", self.add(data, _SUFFIX_BY_TYPE[found[1]]))
+
+
+def _covered(root: Element) -> tuple[str, ...]:
+    """Number the pictures in HTML that have a filled box floating beside them."""
+    covered = set(root.xpath("//*[contains(@style, 'absolute')][contains(@style, 'background')]/..//img"))
+    return tuple(str(number) for number, picture in enumerate(root.iter("img"), 1) if picture in covered)
 
 
 def _heading(root: Element, *, may_come_late: bool) -> str:
