@@ -41,6 +41,8 @@ from pkn_protocol.control.work import (
 )
 
 # Most lines about single files; --json has all of them.
+_MOST_CAUTIONS = 100
+"""The user has to check each of these files."""
 _MOST_SAID = 10
 _PLAN_COLUMNS = 100
 
@@ -236,7 +238,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: 
         click.echo(line, err=True)
     _say_place(app, planned)
     _say_moves(app, planned)
-    _few(app, [*folder_lines(planned), *continued_lines(planned)])
+    _few(app, [*folder_lines(planned), *continued_lines(planned)], _MOST_CAUTIONS)
     if pages:
         app.note("the texts become pages, which their readers can edit")
     elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
@@ -355,7 +357,7 @@ def finish(
                 _note(app, line)
             say_left_out(app, summary.ignored)
             _say_place(app, summary)
-            _few(app, [*folder_lines(summary), *continued_lines(summary)])
+            _few(app, [*folder_lines(summary), *continued_lines(summary)], _MOST_CAUTIONS)
         say_more(app, summary, asking=asking)
         _say_account(app, summary, pages=pages)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
@@ -477,11 +479,11 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     )
 
 
-def _few(app: App, lines: list[str]) -> None:
-    for line in lines[:_MOST_SAID]:
+def _few(app: App, lines: list[str], most: int = _MOST_SAID) -> None:
+    for line in lines[:most]:
         _note(app, f"{line}")
-    if len(lines) > _MOST_SAID:
-        _note(app, f"and {len(lines) - _MOST_SAID} more like this")
+    if len(lines) > most:
+        _note(app, f"and {len(lines) - most} more like this")
 
 
 def _note(app: App, text: str) -> None:

@@ -72,6 +72,8 @@ class Follower:
         """The stamp, the time of the failure and the error, by path."""
         self._troubles: set[str] = set()
         self._troubled_since = 0.0
+        self._early: set[bytes] = set()
+        """Stamps of the notes that went out while files waited. They may lack their links to these."""
         self._known: set[bytes] = set()
         self._events: FolderEvents | None = None
         self._folders: frozenset[str] = frozenset()
@@ -153,6 +155,8 @@ class Follower:
         if self._troubles - troubles:
             # Other files may have waited for these.
             self.retry_failed()
+            self._known -= self._early
+            self._early, self._is_dirty = set(), True
         if troubles - self._troubles:
             self._troubled_since = self._env.monotonic()
         self._troubles = troubles
@@ -272,6 +276,8 @@ class Follower:
                 continue
             self._failed.pop(path, None)
             self._known.add(stamps[path])
+        if self._failed or any(file.cause for file in self.others):
+            self._early = self._known & self._early.union(stamps[path] for path in handled if is_note(path))
         done = [stamps[path] for path in handled if path not in self._failed]
         await self._env.store.write(partial(note_stamps, path=self.folder.path, stamps=done))
         self._is_dirty = True

@@ -17,6 +17,7 @@ from tests.support.failing_reads import failing
 from tests.support.folders import KALE, imported, items, write
 from tests.support.foreign_exports import PICTURE, write_notion
 from tests.support.inside import Inside
+from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sizes import sizes
 
@@ -85,14 +86,18 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
         with failing(folder, name, turn) as reads:
             if how == "followed":
                 await settle()
-                failed = str((await ann.daemon.transfer.folders.listed()).folders[0].failed)
+                [state] = (await ann.daemon.transfer.folders.listed()).folders
+                # After a single failure a file may be resting again.
+                is_told = "It is locked" in str(state.failed) or bool(turn and state.waiting)
             else:
-                failed = str((await imported(ann, folder, pages=True))["failed"])
+                is_told = "It is locked" in str((await imported(ann, folder, pages=True))["failed"])
         found = await readers(ann, folder)
         assert found.items() <= right.items(), (name, turn, found.items() - right.items())
-        assert found == right or "It is locked" in failed, (name, turn, right.keys() - found)
+        assert found == right or is_told, (name, turn, right.keys() - found)
         await (settle(seconds=30) if how == "followed" else imported(ann, folder, pages=True))
         assert await readers(ann, folder) == right, (name, turn)
+        diary = await ann.daemon.library.items.show("diary", fetch=False, timeout_s=0)
+        assert "[[scan.png]]" in diary.targets, (name, turn, diary.targets)
     return reads
 
 
@@ -186,3 +191,6 @@ async def test_the_status_names_the_file_that_a_folder_waits_for(tmp_path: Path,
             await settle(seconds=30)
             [alert] = await ann.daemon.transfer.folders.alerts()
             assert name in alert.text and set(await items(ann)) == {"Kale"}
+            async with browser_of(ann) as browser:
+                assert f"{name}, which cannot be read" in await browser.page("/")
+                assert f"{name} cannot be read" in await browser.page("/folders")

@@ -25,7 +25,8 @@ def covered_in_word(root: Element) -> list[int]:
     def covers(shape: Element) -> bool:
         name, style = name_of(shape), shape.get("style", "").replace(" ", "")
         if name in _VML_SHAPES:
-            is_filled = shape.get("filled") not in ("f", "false") or shape.find("{*}imagedata") is not None
+            switches = {shape.get("filled"), *(fill.get("on") for fill in shape.iterfind("{*}fill"))}
+            is_filled = switches.isdisjoint(("f", "false")) or shape.find("{*}imagedata") is not None
             return is_filled and "position:absolute" in style and "z-index:-" not in style
         if name == "wsp":
             return shape.find("{*}spPr/{*}noFill") is None and is_within(
