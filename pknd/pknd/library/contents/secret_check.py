@@ -22,7 +22,7 @@ def check_secret(path: str | None, text: str | None, audience: str) -> None:
     if path is not None:
         name = shown(Path(path))
         try:
-            found = secret_file(path, Path(path).name)
+            found = secret_file(path, Path(path).name) if Path(path).is_file() else None
         except OSError as error:
             raise unreadable(Path(path), error) from error
     elif text is not None:

@@ -191,6 +191,6 @@ async def test_the_status_names_the_file_that_a_folder_waits_for(tmp_path: Path,
             await settle(seconds=30)
             [alert] = await ann.daemon.transfer.folders.alerts()
             assert name in alert.text and set(await items(ann)) == {"Kale"}
-            async with browser_of(ann) as browser:
-                assert f"{name}, which cannot be read" in await browser.page("/")
-                assert f"{name} cannot be read" in await browser.page("/folders")
+            async with browser_of(ann.daemon) as browser:
+                assert f"{name}, which cannot be read" in (await browser.get("/"))[1]
+                assert f"{name} cannot be read" in (await browser.get("/folders"))[1]

@@ -26,7 +26,7 @@ from pknd.formats.capture.files.clutter import (
 )
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, rules_above
 from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.files.unreadable import unless_absent, unreadable
+from pknd.formats.capture.files.unreadable import cause_of, unless_absent, unreadable
 from pknd.formats.capture.secrets.files import (
     secret_by_entries,
     secret_file,
@@ -51,7 +51,7 @@ class FoundFile:
 
 
 def waiting_file(path: Path, root: Path, cause: OSError) -> FoundFile:
-    return FoundFile(path, root, unreadable(path, cause), cause=cause)
+    return FoundFile(path, root, unreadable(path, cause), cause=cause_of(cause, path))
 
 
 class KnownFiles(Protocol):

@@ -6,6 +6,7 @@ import reads it, so that a private picture stays private.
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 from collections.abc import Mapping
@@ -16,7 +17,6 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.formats.capture.files.unreadable import read_error, unless_absent
 from pknd.formats.capture.notes.stated_tags import cleaned
 
 NOTE_NAME = ".pkn-export.json"
@@ -72,12 +72,10 @@ def read_note(folder: Path) -> ExportNote:
 
 
 def _read_strictly(path: Path) -> ExportNote:
-    with unless_absent(path):
-        about = path.stat()
-        if (note := _read(path, about.st_mtime_ns, about.st_size)) is _DAMAGED:
-            raise read_error(path, "it is damaged")
-        return note
-    return ExportNote()
+    about = path.stat()
+    if (note := _read(path, about.st_mtime_ns, about.st_size)) is _DAMAGED:
+        raise OSError(errno.EIO, "it is damaged", path)
+    return note
 
 
 @word_cache(maxsize=4)

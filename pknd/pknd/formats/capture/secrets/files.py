@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Set as AbstractSet
 
 from pkn_system import system
-from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import unless_absent
 from pknd.formats.capture.secrets.contents import (
     BROWSER,
     HEAD_BYTES,
@@ -93,11 +92,13 @@ def secret_copy(name: str, data: bytes) -> str | None:
 
 def _by_content(path: str, name: str) -> str | None:
     """Name the kind of secret in a file, such as "a wallet", if any. Mostly reads its start. Blocking."""
-    with unless_absent(path), open_regular(path) as file:
-        head = file.read(HEAD_BYTES)
+    descriptor = system.open_descriptor(path)
+    try:
+        head = os.read(descriptor, HEAD_BYTES)
 
         def whole() -> bytes:
-            return system.read_at(file.fileno(), WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
+            return system.read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
 
         return secret_content(name, head, whole)
-    return None
+    finally:
+        os.close(descriptor)
