@@ -152,6 +152,8 @@ class Follower:
 
     def _note_troubles(self) -> None:
         troubles = {*self._failed, *(str(file.path) for file in self.others if file.cause)}
+        # A trouble lasts until its file is out.
+        troubles.update(path for path in self._troubles if path in self._resting)
         if self._troubles - troubles:
             # Other files may have waited for these.
             self.retry_failed()
@@ -276,7 +278,7 @@ class Follower:
                 continue
             self._failed.pop(path, None)
             self._known.add(stamps[path])
-        if self._failed or any(file.cause for file in self.others):
+        if self._troubles or self._failed or any(file.cause for file in self.others):
             self._early = self._known & self._early.union(stamps[path] for path in handled if is_note(path))
         done = [stamps[path] for path in handled if path not in self._failed]
         await self._env.store.write(partial(note_stamps, path=self.folder.path, stamps=done))
