@@ -10,8 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from pknd.storage.store.engine.soundness import Soundness
-from pknd.storage.store.errors import StoreReplaced
 from tests.support.harness import AnyNode, Node, running
 from tests.support.inside_node import InsideNode, settle
 
@@ -52,20 +50,6 @@ def test_no_write_is_acknowledged_after_the_database_was_replaced(tmp_path, act,
     with running(anna):
         anna.publish("# Oats\n\nSoak them.")
         assert anna.titles("feed") == ["Rye"] and anna.pkn("verify")["bad"] == []
-
-
-def test_only_the_writer_may_shorten_a_file_and_nobody_may_delete_it_meanwhile(tmp_path):
-    (path := tmp_path / "pkn.db").write_bytes(bytes(9))
-    soundness = Soundness(path)
-    with soundness.writing():
-        path.write_bytes(bytes(8))
-    with soundness.writing():
-        pass
-    path.write_bytes(bytes(7))
-    with pytest.raises(StoreReplaced), soundness.writing():
-        pass
-    with pytest.raises(StoreReplaced), Soundness(path).writing():
-        path.unlink()
 
 
 def test_backups_that_nobody_could_open_are_warned_of(tmp_path):

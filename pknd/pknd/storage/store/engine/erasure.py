@@ -223,6 +223,8 @@ class Eraser:
             busy, frames, folded = self._connection.execute(f"PRAGMA wal_checkpoint({how})").fetchone()
         finally:
             self._connection.execute(f"PRAGMA busy_timeout = {timeout}")
+        # The log may be filled again within this turn, and then have another inode.
+        self._soundness.note_written()
         return not busy and frames == folded
 
     def _pragma(self, name: str) -> int:

@@ -19,7 +19,8 @@ class Soundness:
     def __init__(self, path: Path) -> None:
         self._path = path
         self.damage: StoreDamaged | None = None
-        self._files = {file: _stat(file) for file in (path, path.with_name(f"{path.name}-wal"))}
+        self._log = path.with_name(f"{path.name}-wal")
+        self._files = {file: _stat(file) for file in (path, self._log)}
 
     def translated(self, error: BaseException) -> BaseException:
         """Return the typed error for a failure, and remember damage."""
@@ -41,14 +42,31 @@ class Soundness:
             raise self.damage.again()
 
     @contextmanager
-    def writing(self) -> Iterator[None]:
+    def writing(self, connection: sqlite3.Connection) -> Iterator[None]:
         """Guard a turn of the writer. SQLite itself goes on writing to a file that has lost its name."""
         self.check()
-        self._compare_files(has_written=False)
+        self._compare_files(has_written=self._was_log_folded(connection))
         try:
             yield
         finally:
-            self._compare_files(has_written=True)
+            self.note_written()
+
+    def note_written(self) -> None:
+        """Accept the files as the writer has left them, unless they were replaced meanwhile."""
+        self._compare_files(has_written=True)
+
+    def _was_log_folded(self, connection: sqlite3.Connection) -> bool:
+        """Tell whether another program has emptied the log by a checkpoint, which loses nothing."""
+        before, now = self._files[self._log], _stat(self._log)
+        if before is None or now is None or not os.path.samestat(before, now):
+            return False
+        if now.st_size or not before.st_size:
+            return False
+        try:
+            _, frames, _ = connection.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+        except sqlite3.Error:  # it misses pages of the log
+            return False
+        return bool(frames == 0)
 
     def _compare_files(self, *, has_written: bool) -> None:
         for path, before in self._files.items():

@@ -122,7 +122,10 @@ class GroupWriter:
                 except queue.Empty:
                     self._idle_after = None
                     # The next write reports the error.
-                    with contextlib.suppress(StoreDamaged, OSError), self._soundness.writing():
+                    with (
+                        contextlib.suppress(StoreDamaged, OSError),
+                        self._soundness.writing(self._connection),
+                    ):
                         self._idle_after = self._when_idle()
                     continue
                 if first is None:
@@ -146,7 +149,7 @@ class GroupWriter:
 
     def _do(self, jobs: list[Job]) -> None:
         try:
-            with self._soundness.writing():
+            with self._soundness.writing(self._connection):
                 if jobs[0].alone:
                     self._run_alone(jobs[0])
                 else:

@@ -1,0 +1,61 @@
+"""Which changes of its files stop a store's writes."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from pknd.storage.store.engine import soundness
+from pknd.storage.store.errors import StoreReplaced
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.store import Store
+from tests.support.people import NOW, Person
+
+
+async def test_another_program_may_fold_the_log_in(store: Store, anna: Person) -> None:
+    await store.write(anna.join)
+    with closing(sqlite3.connect(store.path)) as other:
+        assert other.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone() == (0, 0, 0)
+    await store.write(lambda db: ingest(db, anna.note("Rye"), now=NOW))
+    assert not store.problems
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize(("suffix", "size"), [("-wal", 0), ("-wal", 32), ("", 4096)])
+async def test_no_other_program_may_shorten_a_file(
+    store: Store, anna: Person, suffix: str, size: int
+) -> None:
+    await store.write(anna.join)
+    os.truncate(f"{store.path}{suffix}", size)
+    with pytest.raises(StoreReplaced):
+        await store.write(lambda db: ingest(db, anna.note("Rye"), now=NOW))
+
+
+@pytest.mark.needs("posix")
+async def test_a_write_fails_if_the_file_is_deleted_meanwhile(store: Store) -> None:
+    with pytest.raises(StoreReplaced):
+        await store.write(lambda _: store.path.unlink())
+
+
+@pytest.mark.needs("posix")
+async def test_erasing_works_where_an_emptied_file_gets_another_inode(
+    store: Store, anna: Person, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    statements: list[str] = []
+
+    def stat_on_fat(path: Path) -> os.stat_result:
+        mode, inode, *rest = path.stat()
+        emptied = statements.count("PRAGMA wal_checkpoint(TRUNCATE)") if path != store.path else 0
+        return os.stat_result((mode, inode + emptied, *rest))
+
+    monkeypatch.setattr(soundness, "_stat", stat_on_fat)
+    note = anna.note("Rye")
+    await store.write(anna.join)
+    await store.write(lambda db: db.set_trace_callback(statements.append))
+    await store.write(lambda db: ingest(db, note, now=NOW))
+    await store.write(lambda db: ingest(db, anna.retraction(note.item_id), now=NOW))
+    assert await store.erase_traces() and not store.problems
