@@ -96,5 +96,5 @@ def check_not_late(state: ItemState, version: Record) -> None:
 def may_correct(state: ItemState, view: PeopleView) -> bool:
     """Tell whether the user's corrections of a file's recognised words count."""
     if state.circle is None:
-        return state.owner == view.me
+        return is_own(state, view.me)
     return state.circle in view.circles and not only_reads(view, state.circle)

@@ -11,6 +11,7 @@ import pytest
 
 from pkn_protocol.control.feeds import AddFeedRequest, Download, DownloadRequest, EntryFilter
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.recognition import CorrectRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
@@ -192,6 +193,19 @@ async def test_a_kept_episode_keeps_its_downloads(anna: Inside, site: Site, act:
         await daemon.library.items.edit(file, EditRequest(title="Still mine"))
         await daemon.library.items.retract(file)
         assert not await hits(daemon, "dredger")
+
+
+@pytest.mark.slow
+async def test_words_can_be_corrected_after_the_first_version_has_expired(anna: Inside, site: Site) -> None:
+    item, file = await whole_episode(anna, site)
+    library = anna.daemon.library
+    await library.remarks.tag(item, TagRequest(add=("keep",)))
+    await live_until(0, anna)
+    await live_until(91, anna)
+    await library.corrections.correct(file, CorrectRequest("late", "punctual"))
+    await settle()
+    await assert_whole(anna.daemon, item, file)
+    assert await hits(anna.daemon, "punctual")
 
 
 @pytest.mark.slow
