@@ -832,6 +832,7 @@ CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND sh
 CREATE INDEX record_author ON record(author, time);
 CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)
     WHERE kind = 'comment' AND shown;
+CREATE INDEX record_download ON record(author) WHERE kind = 'file' AND expires NOT NULL;
 CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL;
 CREATE INDEX record_feed ON record(feed_url) WHERE feed_url IS NOT NULL;
 CREATE INDEX record_grant ON record(scope, author, time, id) WHERE kind = 'grant';

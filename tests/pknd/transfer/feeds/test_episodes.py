@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import sqlite3
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.faces.web.pages.players import with_time_links
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.sources.feeds import marked_entries, outlived_downloads
 from tests.support.authoring import hits, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -206,6 +208,22 @@ async def test_words_can_be_corrected_after_the_first_version_has_expired(anna: 
     await settle()
     await assert_whole(anna.daemon, item, file)
     assert await hits(anna.daemon, "punctual")
+
+
+@pytest.mark.slow
+async def test_looking_for_kept_episodes_reads_no_other_entries(anna: Inside, site: Site) -> None:
+    def count_steps(db: sqlite3.Connection) -> int:
+        steps: list[None] = []
+        db.set_progress_handler(lambda: steps.append(None), 1)
+        assert not marked_entries(db) and not outlived_downloads(db, b"", now=0)
+        db.set_progress_handler(None, 1)
+        return len(steps)
+
+    await whole_episode(anna, site)
+    before = await anna.env.store.write(count_steps)
+    site.answers["/"] = told(rss(*(entry(number, "<p>More</p>") for number in range(2, 52))))
+    await refreshed(anna.daemon)
+    assert await anna.env.store.write(count_steps) < before + 50
 
 
 @pytest.mark.slow

@@ -30,14 +30,14 @@ IS_TOUCHED = (
 """SQL for an entry that the user has edited, remarked on or deleted."""
 _DAY_MS = 86_400_000
 _DOWNLOADS = (
-    "(SELECT rowid, item, head, expires, signer FROM record INDEXED BY record_expires"  # noqa: S608
+    "(SELECT rowid, item, head, expires, signer FROM record INDEXED BY record_download"  # noqa: S608
     f" WHERE kind = 'file' AND author = {OWNER_SQL} AND audience = 'private' AND expires NOT NULL)"
     " AS file CROSS JOIN link ON link.record = file.rowid"
 )
 """SQL for the expiring versions of downloads. `target` is the entry."""
 _REMARKED = (
     "SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share')"  # noqa: S608
-    f" AND author = {OWNER_SQL} AND mark IS NOT '{WORDS}'"
+    f" AND author = {OWNER_SQL} AND rowid NOT IN (SELECT rowid FROM record WHERE mark = '{WORDS}')"
 )
 _MARKED = (
     f"{_REMARKED} UNION SELECT target FROM {_DOWNLOADS} WHERE file.item IN ({_REMARKED})"  # noqa: S608
