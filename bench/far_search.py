@@ -8,7 +8,9 @@ from __future__ import annotations
 import os
 import random
 import re
+import sqlite3
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from itertools import count, pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -52,8 +54,10 @@ def run() -> Iterator[Figure]:
                 "CPU time of an answer", anna, carla, [words for some in varied.values() for words in some]
             )
         asker, holder = pair = [Node(name, folder) for name in ("Dora", "Emil")]
-        # Too large to be sought in the background, which would drown the queries.
-        fill(holder.home, _FRIENDS, size=2**26)
+        fill(holder.home, _FRIENDS)
+        with closing(sqlite3.connect(holder.home / "pkn.db")) as db, db:
+            # Seeking the missing texts in the background would drown the queries.
+            db.execute("DELETE FROM payload")
         with running(*pair):
             _link(pair)
             wait_until_idle(holder)

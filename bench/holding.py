@@ -22,8 +22,8 @@ from bench.payloads import text_payload
 from bench.report import Figure
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.codec import countersign_device, sign_record
-from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
-from pkn_protocol.records.model import Device, Item, Payload
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Device, Item
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
@@ -60,8 +60,7 @@ def run() -> list[Figure]:
     ]
 
 
-def fill(home: Path, people: int = PEOPLE, size: int = 0) -> None:
-    """Write a home of summaries. They claim texts of `size` bytes, if that is given."""
+def fill(home: Path, people: int = PEOPLE) -> None:
     home.mkdir(mode=0o700, parents=True)
     (home / "keys").mkdir(mode=0o700)
     keys, _ = open_keys(home / "keys", random_bytes=os.urandom)
@@ -72,7 +71,7 @@ def fill(home: Path, people: int = PEOPLE, size: int = 0) -> None:
     with db:
         db.execute("BEGIN")
         founding_records(db, env, "Anna")
-    for arrivals, author in islice(_people(now, size), people):
+    for arrivals, author in islice(_people(now), people):
         with db:
             db.execute("BEGIN")
             set_opinion(db, author, Trust.TRUSTED, petname=None, now=now)
@@ -80,7 +79,7 @@ def fill(home: Path, people: int = PEOPLE, size: int = 0) -> None:
     store._close()
 
 
-def _people(now: int, size: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
+def _people(now: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
     _, held = texts()
     chance = random.Random(3)
     bodies = sorted(held.values())
@@ -98,9 +97,7 @@ def _people(now: int, size: int) -> Iterator[tuple[list[Arrival], AuthorId]]:
                 lang="en",
                 excerpt=text[:280] or "-",
                 sketch=sketch,
-                payload=Payload("text/plain", size, dag_cbor_cid(more.encode()))
-                if size
-                else text_payload(more),
+                payload=text_payload(more),
             )
             moment = now - chance.randrange(700 * _DAY_MS)
             arrivals.append(
