@@ -6,8 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import WatchRequest
+from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.work import RetractRequest
 from tests.support.audience_changes import change_audience, imported, write
 from tests.support.harness import running, wait_for
@@ -43,13 +46,27 @@ async def finds(person: Inside) -> bool:
     return bool(await hits(person, "gardener") or await hits(person, '"the gardener"'))
 
 
+async def other_ways(person: Inside) -> set[str]:
+    """Name the ways beside a local search that lead to the words."""
+    library = person.daemon.library
+    updates = [update async for update in library.queries.query(QueryRequest("gardener", timeout_ms=30_000))]
+    found = {
+        "peers": updates[-1].result.hits,
+        "who": (await library.discovering.who(WhoRequest("gardener"))).people,
+        "saved": any(line.watches for line in (await library.news.news(limit=9, bundled=False)).lines),
+    }
+    return {way for way, result in found.items() if result}
+
+
 @pytest.mark.parametrize("audience", [CIRCLE, pytest.param("public", marks=pytest.mark.slow)])
 async def test_words_leave_with_the_last_link_and_return_with_another(tmp_path, audience):
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        await bruno.daemon.library.news.save("staff", WatchRequest("gardener"))
         item, picture = await illustrated(anna, tmp_path, audience)
-        assert await finds(bruno)
+        assert await finds(bruno) and await other_ways(bruno) == {"peers", "who", "saved"}
         await change(anna, item, f"![](pkn:{picture})", "No picture.")
         assert not await finds(anna) and not await finds(bruno)
+        assert not await other_ways(bruno)
         assert (await shown(bruno, picture)).recognised
         other = await write(anna.daemon, f"See [this](pkn:{picture}).", audience)
         assert await finds(bruno)

@@ -20,6 +20,13 @@ def awaited_text(db: sqlite3.Connection, rowid: int) -> Awaited | None:
     return None if row is None else Awaited(row[0], json.loads(row[1]))
 
 
+def match_again(db: sqlite3.Connection, rowid: int) -> None:
+    """Queue an item that has lost words. No trigger does so if it has none left."""
+    db.execute(
+        "INSERT INTO arrival (record, is_text) SELECT record, 1 FROM awaited_text WHERE record = ?", (rowid,)
+    )
+
+
 def note_matches(db: sqlite3.Connection, arrival: int, state: Awaited, *, is_final: bool) -> None:
     """Keep what a queued arrival matches, and withdraw the matches that its text has refuted."""
     row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival,)).fetchone()

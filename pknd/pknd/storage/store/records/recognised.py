@@ -13,6 +13,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.index.document_texts import read_later
 from pknd.storage.store.index.file_uses import is_unlinked, track_use
 from pknd.storage.store.index.index import add_document
+from pknd.storage.store.news.awaited_texts import match_again
 from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
 from pknd.storage.store.records.states import state_of
 
@@ -99,4 +100,5 @@ def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> 
             continue
         if has_lost_words and is_whole:
             add_document(db, held.rowid, held.record, public=held.record.audience is None)
+            match_again(db, held.rowid)
         read_later(db, held.rowid)
