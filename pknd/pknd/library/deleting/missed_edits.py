@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from urllib.parse import quote
 
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -21,13 +22,14 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
-from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.links import found_links, links_of
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.plans import is_joint
 from pknd.library.links.tables import targets_in
+from pknd.library.links.targets import named_item
 from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
 from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.uploads import with_ids
+from pknd.library.publishing.uploads import file_name, with_ids
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -107,11 +109,12 @@ class MissedEdits:
             return None
         # The version's table of links goes with it, so the text must name its new attachments by id.
         known = set(links_of(start.text if start else ""))
-        files = {
-            link.removeprefix("[[").removesuffix("]]").partition("|")[0]: cid_text(file)
-            for link, file in targets_in(db, self._history.versions[edit.head], present.text).items()
-            if link not in known and state_of(db, file).is_attached
-        }
+        targets, files = targets_in(db, self._history.versions[edit.head], present.text), {}
+        for link in found_links(present.text):
+            file = None if link.target in known or named_item(link.target) else targets.get(link.target)
+            if file and state_of(db, file).is_attached:
+                _, mark, fragment = file_name(link).partition("#")
+                files[file_name(link)] = cid_text(file) + mark + quote(fragment, safe="%&,:=")
         level = level_of(db, self.state, [edit.head]) if self.state.late else 0
         base = Base(self.state.item, edit.bases, level, start)
         present = replace(present, text=with_ids(present.text, files))

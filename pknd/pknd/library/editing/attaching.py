@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -17,7 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, EditRequest, PublishRequest
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import circle_of_one
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -25,7 +25,7 @@ from pknd.base.services import Upload
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
-from pknd.library.editing.stranded_files import stranded_files
+from pknd.library.editing.stranded_files import ids_in, relink_drafts, stranded_files, with_copies
 from pknd.library.links.targets import local_hrefs, named_item
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.premises import goes_on
@@ -42,6 +42,7 @@ from pknd.library.versions.suggestions import Suggested
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.sources.source_files import source_at
@@ -59,11 +60,14 @@ class WithFiles:
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
     notes: tuple[str, ...] = ()
+    on_published: Callable[[], Awaitable[None]] | None = None
 
     async def publish_files(self) -> None:
         # A version takes its files into its commit. Those of a suggestion or a hidden comment follow here.
         for upload in self.uploads:
             await upload.publish()
+        if self.on_published:
+            await self.on_published()
 
 
 class Attaching:
@@ -109,15 +113,11 @@ class Attaching:
 
         Relative paths start at the folder `request.files_in`.
         """
-        folder, text, body = request.files_in, request.text, held.record.body
+        folder, body = request.files_in, held.record.body
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
             return WithFiles(request)
-        if request.path is not None:
-            read = await asyncio.to_thread(capture_file, Path(request.path))
-            text = (
-                read.data.decode(errors="replace") if read.data and read.media_type == "text/markdown" else ""
-            )
-        if not (files := await asyncio.to_thread(lambda: dict(_files_shown(text or "", Path(folder))))):
+        text = await _markdown_of(request)
+        if not (files := await asyncio.to_thread(lambda: dict(_files_shown(text, Path(folder))))):
             return WithFiles(request)
         # A colleague could write the path of any file into a page. So only the user's new links count.
         await fetch_current(self._store, self._contents, held.record.item_id, _FETCH_SECONDS)
@@ -141,23 +141,29 @@ class Attaching:
                     notes.append(f'"{name}" is attached, for the same readers')
                     notes += upload.warnings
         if items:
-            request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
+            request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text, items))
         return WithFiles(request, tuple(uploads), tuple(notes))
 
     async def from_draft(self, ref: str, change: WithFiles) -> WithFiles:
         """Give a moved page's readers the files that the user attached before she heard of the move."""
-        if "pkn:" not in (text := change.request.text or ""):
+        request, store = change.request, self._store
+        if request.path is None and "pkn:" not in (request.text or ""):
             return change
-        me = self._publisher.people.me
-        files = await self._store.read(lambda db: stranded_files(db, find_record(db, ref).record.item_id, me))
-        if not files:
+        page = await store.read(lambda db: find_record(db, ref).record.item_id)
+        if not (files := await store.read(partial(stranded_files, page=page, me=self._publisher.people.me))):
             return change
-        shown = await asyncio.to_thread(lambda: names_in(without_comments(text, "text/markdown")))
-        uploads = {link: await self._copy(cid_text(files[link].item), ref) for link in files.keys() & shown}
-        text = await asyncio.to_thread(with_ids, text, {link: copy.item for link, copy in uploads.items()})
-        return WithFiles(
-            replace(change.request, text=text), (*change.uploads, *uploads.values()), change.notes
-        )
+        text = await _markdown_of(request)
+        shown = await asyncio.to_thread(lambda: ids_in(without_comments(text, "text/markdown")))
+        uploads = {file: await self._copy(cid_text(files[file].item), ref) for file in files.keys() & shown}
+        if not (copies := {file: parse_cid(upload.item) for file, upload in uploads.items()}):
+            return change
+
+        async def relink() -> None:
+            await store.write(partial(relink_drafts, page=page, copies=copies))
+            store.changes.tell(Topic.DRAFTS)
+
+        request = replace(request, path=None, text=with_copies(text, copies))
+        return WithFiles(request, (*change.uploads, *uploads.values()), change.notes, relink)
 
     async def from_friend(
         self, suggested: Suggested, before: ItemText, request: EditRequest, *, waits: bool
@@ -223,6 +229,14 @@ class Attaching:
             if (file.author, name, _size(file)) == (me, path.name, size) and changed < file.time:
                 return cid_text(file.id)
         return None
+
+
+async def _markdown_of(request: EditRequest) -> str:
+    """Read the text of an edit. A file of another type has none."""
+    if request.path is None:
+        return request.text or ""
+    read = await asyncio.to_thread(capture_file, Path(request.path))
+    return read.data.decode(errors="replace") if read.data and read.media_type == "text/markdown" else ""
 
 
 def _files_shown(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:

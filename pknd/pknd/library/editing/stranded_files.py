@@ -3,31 +3,51 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Mapping
+from dataclasses import replace
 
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.library.links.targets import named_item
 from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.publishing.uploads import names_in
-from pknd.storage.store.private_drafts import Cause, private_drafts
+from pknd.storage.store.private_drafts import Cause, private_drafts, put_private_draft
 from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.links import linking_items
 from pknd.storage.store.records.states import state_of
 
 
-def stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[str, ItemState]:
-    """Map the links in a moved page's drafts to the user's attachments that lack the page's readers."""
+def stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:
+    """Map the ids in a moved page's drafts to the user's attachments that lack the page's readers."""
     found = {}
     for draft in private_drafts(db, page):
         if draft.cause is not Cause.MOVED or draft.base is None:
             continue
         start = draft.base.content.text if draft.base.content else ""
-        for link in names_in(draft.present.text) - names_in(start):
-            if (named := named_item(link)) is None:
-                continue
+        for named in ids_in(draft.present.text) - ids_in(start):
             file = state_of(db, present_id(db, named))
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
             is_used = linking_items(db, named) or linking_items(db, file.item)
             if is_own and not is_used and file.audience != state_of(db, page).audience:
-                found[link] = file
+                found[named] = file
     return found
+
+
+def ids_in(text: str) -> set[Cid]:
+    return {item for link in names_in(text) if (item := named_item(link))}
+
+
+def with_copies(text: str, copies: Mapping[Cid, Cid]) -> str:
+    for file, copy in copies.items():
+        text = text.replace(cid_text(file), cid_text(copy))
+    return text
+
+
+def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) -> None:
+    """Point a page's drafts at the published copies of their files. A draft ends once it equals its page."""
+    # A copy that only the page's author got would count as stranded, and be taken back.
+    readers = state_of(db, page).audience
+    copies = {file: copy for file, copy in copies.items() if state_of(db, copy).audience == readers}
+    for draft in private_drafts(db, page):
+        present = replace(draft.present, text=with_copies(draft.present.text, copies))
+        put_private_draft(db, replace(draft, present=present))

@@ -50,11 +50,14 @@ async def test_an_edit_and_its_picture_wait_in_a_draft_and_then_reach_the_new_re
         assert draft.item and draft.audience == to and await is_told(cy)
         assert "counter" not in str(await text_of(ann.daemon, draft.item))
 
-        await cy.daemon.library.items.edit(draft.item, EditRequest(text=draft.text))
+        (file := tmp_path / "draft.md").write_text(str(draft.text))
+        request = EditRequest(text=draft.text) if is_joint else EditRequest(path=str(file))
+        await cy.daemon.library.items.edit(draft.item, request)
         await settle()
         shown = await seen(ann.daemon, draft.item)
         assert "counter" in str(shown.text) and [link.name for link in shown.linked] == ["plan.svg"]
         assert bool(files(ben)) == (to != "board")
+        assert not await drafts(cy) and not await is_told(cy)
 
 
 async def test_two_colleagues_who_built_on_each_other_both_keep_their_work(tmp_path):
@@ -92,12 +95,13 @@ async def test_a_mailbox_carries_the_taking_back_to_a_team_that_lacks_the_new_it
         await change_audience(ann.daemon, item, "public")
     (tmp_path / "drive").rename(tmp_path / "away")
     async with awake(ben):
-        await change(ben, item, "desk", "counter")
+        await change(ben, item, "desk", "counter %%ask Ann%%")
     (tmp_path / "away").rename(tmp_path / "drive")
     await visit(ben, seconds=20)
     async with awake(ben):
         await lists(ben.daemon, "Router (kept):private")
-        assert "counter" in str(await text_of(ben.daemon, "Router (kept)"))
+        kept = await ben.daemon.library.items.show("Router (kept)", fetch=False, timeout_s=0, hidden=True)
+        assert "counter %%ask Ann%%" in str(kept.for_editor().text)
         assert "kept-after-move" in [
             line.event for line in (await ben.daemon.library.news.news(limit=9, bundled=True)).lines
         ]
@@ -117,9 +121,8 @@ async def test_a_second_computer_keeps_its_imported_edit_and_its_new_file(tmp_pa
         for item in ("Router", talk):
             await change_audience(desk.daemon, item, "trusted")
     async with laptop.running():
-        await imported(
-            laptop.daemon, vault, "private", router_md=f"{TEXT}\n![[plan.svg]]\n", plan_svg=PICTURE
-        )
+        table = "| Plan |\n|---|\n| ![[plan.svg\\|200]] |\n\n[The hall](plan.svg#hall)\n"
+        await imported(laptop.daemon, vault, "private", router_md=f"{TEXT}\n{table}", plan_svg=PICTURE)
         await laptop.daemon.library.items.edit(talk, EditRequest(path=str(recording(tmp_path)), title="Talk"))
         async with desk.running():
             await meet(laptop, desk)
@@ -134,3 +137,6 @@ async def test_a_second_computer_keeps_its_imported_edit_and_its_new_file(tmp_pa
             await laptop.daemon.library.items.edit("Router", EditRequest(text=draft.text))
             await settle()
             assert files(desk) == {"private", "trusted"}
+            shown = await seen(desk.daemon, "Router")
+            [plan] = shown.links
+            assert f"](pkn:{plan}) |" in str(shown.text) and f"(pkn:{plan}#hall)" in str(shown.text)
