@@ -32,7 +32,7 @@ from pknd.transfer.folders.events import FolderEvents
 from pknd.transfer.folders.missing import Missing, find_missing
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.resting import Resting, Sighting
-from pknd.transfer.folders.scan import Scan, is_still, scan, sightings
+from pknd.transfer.folders.scan import UNREAD, Scan, is_still, scan, sightings
 from pknd.transfer.importing.file_selection import Chosen
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.survey import failure
@@ -153,7 +153,8 @@ class Follower:
     def _note_troubles(self) -> None:
         troubles = {*self._failed, *(str(file.path) for file in self.others if file.cause)}
         # A trouble lasts until its file is out.
-        troubles.update(path for path in self._troubles if path in self._resting)
+        resting = self._resting.files.items()
+        troubles.update(path for path, seen in resting if seen is UNREAD or path in self._troubles)
         if self._troubles - troubles:
             # Other files may have waited for these.
             self.retry_failed()

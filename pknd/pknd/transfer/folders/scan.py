@@ -20,6 +20,8 @@ from pknd.transfer.folders.resting import Sighting
 _STAMP_BYTES = 12
 _READ_BYTES = 1024 * 1024
 """Of a larger file the size and time are compared, not the content."""
+UNREAD = Sighting(b"", b"", 1)
+"""Stands for a file that could not be read. It does not count as empty."""
 
 
 @dataclass(slots=True)
@@ -94,7 +96,7 @@ def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
             continue
         except OSError:
             # It goes on waiting, and so do its pictures. The import names the error.
-            found[path] = before or Sighting(b"", b"", 1)
+            found[path] = before or UNREAD
     return found
 
 
