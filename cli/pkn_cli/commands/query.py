@@ -48,7 +48,7 @@ from pkn_protocol.control.query import (
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
 @options.filters(default_limit=DEFAULT_HITS, most=MOST_HITS)
 @options.dates()
-@options.team()
+@options.team("Only what is in this team, or private, trusted or public.")
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
@@ -165,7 +165,8 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
         app.note(f"not complete: {gaps or asked + ' in time'}; --timeout {longer:g} waits longer")
     elif gaps:
         app.note(gaps)
-    if (result.asked or result.colleagues_missed) and is_terminal(sys.stdout):
+    is_short = result.colleagues_missed or result.teams_off
+    if (is_short and not result.hits) or ((is_short or result.asked) and is_terminal(sys.stdout)):
         app.note(harmless("; ".join(result.reach())))
     meant = _did_you_mean(result)
     if not result.hits:

@@ -100,7 +100,7 @@ from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.trust.audiences import audience_label, find_audience, find_circle
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
-from pknd.social.trust.references import find_person
+from pknd.social.trust.references import find_author, find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -611,7 +611,7 @@ class Items:
 
 
 def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: Environment) -> Filter:
-    author = None if wanted.author is None else find_person(db, view, wanted.author)
+    author = None if wanted.author is None else find_author(db, view, wanted.author, {})
     audience = wanted.audience
     if audience not in (None, _SEALED):
         audience = find_audience(view, audience)

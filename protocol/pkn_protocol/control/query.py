@@ -176,6 +176,8 @@ class QueryResult:
     """The words and phrases that the query excludes. `hint` names them too."""
     asked: tuple[str, ...] = ()
     """The names of the people who got the words, in the final result."""
+    forwarders: tuple[str, ...] = ()
+    """The names of those who passed the words on."""
     colleagues: int = 0
     """The people whom only a team lets this query ask."""
     colleagues_asked: int = 0
@@ -183,16 +185,23 @@ class QueryResult:
     """Those who were not asked, and may know further people."""
     offered_teams: tuple[str, ...] = ()
     """The teams that get no queries, because the user has not decided on that yet."""
+    teams_off: tuple[str, ...] = ()
+    """The teams that the user has switched off."""
 
     def reach(self) -> list[str]:
         """Say who was asked, in clauses."""
         clauses = [f"asked {_few(self.asked)}" if self.asked else "no other computer was asked"]
-        if self.colleagues_missed:
-            noun = "colleague" if self.colleagues == 1 else "colleagues"
+        if self.forwarders:
+            clauses.append(f"{_few(self.forwarders)} passed it on, without your name")
+        if self.colleagues_missed and self.colleagues_asked:
             clauses += [
                 "searched the team's notes on this computer",
-                f"asked {self.colleagues_asked} of {self.colleagues} {noun} for their contacts' notes",
+                f"asked {self.colleagues_asked} of {self.colleagues} colleagues for their contacts' notes",
             ]
+        elif missed := self.colleagues_missed:
+            clauses.append(f"{missed} colleague{' was' if missed == 1 else 's were'} not reached")
+        if self.teams_off:
+            clauses.append(f"your searches do not go to {_few(self.teams_off)}")
         return clauses
 
     def gaps(self) -> list[str]:

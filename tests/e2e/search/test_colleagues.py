@@ -56,6 +56,7 @@ def test_a_colleague_is_a_step_and_gets_nothing_for_friends(people):
         [("Printer", "Carla")],
     )
     assert arne.pkn("show", item)["text"] == NOTE
+    assert [note["item"] for note in arne.pkn("list", "--author", "Dora")["items"]] == [item]
     item = arne.publish("# Lathe\n\nOil the spindle weekly.\n", "--to", "public")
     assert titles(dora, "spindle") == ["Lathe"] and "weekly" in dora.pkn("show", item)["text"]
     assert "Arne · colleague" in carla.run("query", "spindle").stdout
@@ -124,6 +125,8 @@ def test_a_member_who_never_joined_is_asked_once_in_the_browser(people, chromium
     assert search(bea, "paper")["offered_teams"] == []
     page.goto(urljoin(page.url, "/search?q=paper"))
     expect(page.locator("#outcome")).to_contain_text("Carla was not reached.")
+    expect(page.locator("#peers")).to_contain_text("Your searches do not go to aero.")
+    expect(page.get_by_role("button", name="Save this search")).to_be_visible()
     expect(page.locator("#outcome")).not_to_contain_text("Nobody")
     visit.close()
 

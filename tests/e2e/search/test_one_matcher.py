@@ -106,7 +106,7 @@ async def test_one_table_of_queries_holds_for_all_four_uses(chain):
         [expert] = (await bea.daemon.library.discovering.who(WhoRequest(words))).people
         assert {item.title for item in expert.items} == expected, words
     assert await titles(anna, "paper author:Dora") == {"Printer", "Supplies"}
-    assert "three beginnings" in (await search(anna, "paper -lo*")).hint
+    assert "three letters" in (await search(anna, "paper -lo*")).hint
     pasted = " ".join(f"unheard{number}" for number in range(150))
     assert await titles(anna, f'{pasted} "the tray is out of paper"') == {"Printer"}
     assert await titles(anna, f"paper {pasted} -logo") == {"Printer"}

@@ -27,7 +27,7 @@ def hint_for(query: Query, *, found: bool, is_sent: bool = False) -> str:
     parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent else ()
     prefixes = {word.word for part in parts for word in asked_words(part) if word.is_beginning}
     if len(prefixes) > MAX_PEER_PREFIXES or any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes):
-        return "other computers complete only three beginnings, of three letters or more"
+        return "on other computers * needs three letters before it, and works for up to three words"
     if excluded := excluded_parts(query.text):
         words = [f'"{part}"' for part in excluded]
         return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"

@@ -87,6 +87,7 @@ class Recipients:
         return replace(
             result,
             asked=self._names(round_.asked),
+            forwarders=self._names(peer for peer, part in round_.parts if part.more),
             silent=self._names(round_.asked.keys() - answers.keys()),
             silent_behind=self._names(peer for peer, part in answers.items() if part.partial),
             offline=tuple(sorted(map(view.called, filter(self._may_read, view.trusted - connected)))),
@@ -95,15 +96,16 @@ class Recipients:
             colleagues=len(colleagues),
             colleagues_asked=len(colleagues & asked),
             colleagues_missed=len(colleagues - asked - needless),
-            offered_teams=self._undecided_teams(),
+            offered_teams=self._teams(switch=None),
+            teams_off=self._teams(switch=False),
         )
 
-    def _undecided_teams(self) -> tuple[str, ...]:
+    def _teams(self, *, switch: bool | None) -> tuple[str, ...]:
         view = self._view
         return tuple(
             circle_label(view, team)
             for team in (view.circles.values() if self._readers is None else ())
-            if team.id not in view.asked_teams
+            if view.asked_teams.get(team.id) is switch
             and not followed_team(team)
             and not view.companions.isdisjoint(view.members(team.id))
         )
