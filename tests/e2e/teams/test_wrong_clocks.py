@@ -241,6 +241,49 @@ async def test_warnings_name_the_computer_that_disagrees(tmp_path: Path) -> None
         assert await alerts(anna) == await alerts(bruno) == []
 
 
+async def begun_ahead_without_secret(name: str, folder: Path) -> Inside:
+    person = Inside(name, folder)
+    person.offset = YEAR
+    async with person.running():
+        pass
+    person.offset = 0
+    (person.folder / "keys" / "author.key").unlink()
+    return person
+
+
+async def test_a_colleague_passes_on_a_computer_from_the_future(tmp_path: Path) -> None:
+    carl = await begun_ahead_without_secret("Carl", tmp_path)
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        await bruno.stop()
+        async with carl.running():
+            await befriend(anna, carl)
+            await circles(anna).add(CIRCLE, CARL)
+            await settle(15)
+            await page(carl, "# Otter\n")
+        await bruno.start()
+        await meet(bruno, anna)
+        await settle()
+        assert readable(bruno) == {"Otter"}
+
+
+async def test_a_friend_passes_on_a_removal_from_the_future(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        await join(laptop := another_machine(anna), anna)
+        async with laptop.running(), (carl := Inside("Carl", tmp_path)).running():
+            await befriend(anna, carl)
+            await befriend(bruno, carl)
+            await settle()
+        await set_clocks(YEAR, anna)
+        lost = laptop.env.keys
+        await anna.daemon.network.device_removal.remove_device(lost.device.hex(), RemoveDeviceRequest())
+        await set_clocks(0, anna)
+        await anna.stop()
+        async with carl.running():
+            await meet(carl, bruno)
+            await settle()
+            assert carl.daemon.social.people.view.removed == {(lost.author, lost.device)}
+
+
 @pytest.mark.long
 @pytest.mark.needs("release")
 @pytest.mark.needs("posix")

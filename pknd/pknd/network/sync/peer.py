@@ -34,6 +34,8 @@ class SyncPeer:
         """Set by the peer's first want, which follows the proofs of its circles."""
         self.retractions_due = Wakeup()
         """Set when a named circle has new records that this peer does not get."""
+        self.devices_due = Wakeup()
+        """Set when the peer may lack further `device` records or removals that lie ahead."""
         self.records_in = 0
         self.records_out = 0
         self.room = asyncio.Event()

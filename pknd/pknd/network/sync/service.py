@@ -32,6 +32,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
+from pknd.network.sync.future_devices import push_future_devices
 from pknd.network.sync.grants import GrantKeeper
 from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken, may_bring
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
@@ -276,6 +277,7 @@ class Sync:
         self._do(self._node.received(peer.conn, message, self._env.now()))
         if isinstance(message, m.Want):
             peer.proofs_heard.set()
+            peer.devices_due.set()
 
     async def give_records(
         self, connection: Connection, fetch: m.Fetch, passed_on: PassedOn
@@ -319,6 +321,7 @@ class Sync:
             connection.device_record.block,
         )
         self._do(self._node.connected(peer.conn, meeting, self._env.now()))
+        peer.spawn(push_future_devices(self._env, peer, pair, partial(self._node.brings, peer.conn)))
         peer.spawn(send_late_retractions(self._env.store, peer, partial(self._node.may_see, peer.conn)))
 
     def _peer(self, connection: Connection) -> SyncPeer:
@@ -355,6 +358,7 @@ class Sync:
             case e.InStep():
                 self._count(peer)
                 peer.in_step.set()
+                peer.devices_due.set()
             case _:
                 peer.spawn(self._work(effect, peer))
         if not self._node.is_full(peer.conn):

@@ -1,0 +1,57 @@
+"""Records that add or remove a device and lie ahead. They are valid, but no comparison finds them."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable
+from functools import partial
+
+from pkn_protocol.channel.messages import Push
+from pkn_protocol.reconciliation.sums import comparison_instant
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.sync.upload import in_parts
+from pkn_protocol.sync.wants import PairKey
+from pknd.network.sync.peer import SyncPeer
+from pknd.social.circles.legacy.abilities import Ability, lacks
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import get
+
+_MOST_OF_AUTHOR = 256
+_PAUSE_SECONDS = 0.25
+"""Between two messages, which keeps them within the peer's budget."""
+
+
+async def push_future_devices(
+    env: Environment, peer: SyncPeer, pair: PairKey, is_exchanged: Callable[[AuthorId], bool]
+) -> None:
+    """Push each once a connection (SPEC, Records, Corrected times)."""
+    if lacks(peer.connection.peer.agent, Ability.DEVICES_OF_ANY_DATE):
+        return
+    sent: set[Cid] = set()
+    while True:
+        await peer.devices_due.wait()
+        ahead = await env.store.read(partial(_ids_after, time=comparison_instant(env.now())))
+        for author in filter(is_exchanged, ahead):
+            if ids := [cid for cid in ahead[author][:_MOST_OF_AUTHOR] if cid not in sent]:
+                sent.update(ids)
+                for part in in_parts(await env.store.read(partial(_blocks, ids=ids))):
+                    await peer.connection.send(Push(pair.hash(author), part))
+                    await asyncio.sleep(_PAUSE_SECONDS)
+
+
+def _ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId, list[Cid]]:
+    rows = db.execute(
+        "SELECT said.author, id FROM device_retraction AS said"
+        " CROSS JOIN record ON record.rowid = said.record WHERE said.time > ?1 UNION ALL"
+        " SELECT device.author, id FROM device CROSS JOIN record ON id = device.record WHERE time > ?1",
+        (time,),
+    )
+    found: dict[AuthorId, list[Cid]] = {}
+    for author, cid in rows:
+        found.setdefault(author, []).append(cid)
+    return found
+
+
+def _blocks(db: sqlite3.Connection, ids: list[Cid]) -> list[bytes]:
+    return [held.record.block for cid in ids if (held := get(db, cid))]
