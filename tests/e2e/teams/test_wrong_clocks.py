@@ -284,6 +284,33 @@ async def test_a_friend_passes_on_a_removal_from_the_future(tmp_path: Path) -> N
             assert carl.daemon.social.people.view.removed == {(lost.author, lost.device)}
 
 
+@pytest.mark.parametrize("act", ["set up", "made"])
+async def test_people_whose_pkn_ignores_a_computers_record_are_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, act: str
+) -> None:
+    anna = await begun_ahead_without_secret("Anna", tmp_path) if act == "set up" else Inside("Anna", tmp_path)
+    async with anna.running() as daemon:
+        if act == "made":
+            await join(laptop := another_machine(anna), anna)
+            async with awake(laptop):
+                lost = laptop.env.keys.device.hex()
+            anna.offset = YEAR
+            await daemon.network.device_removal.remove_device(lost, RemoveDeviceRequest())
+            anna.offset = 0
+        with monkeypatch.context() as patch:
+            patch.setattr("pknd.network.wiring.AGENT", "pkn/0.6.0")
+            async with (bruno := Inside("Bruno", tmp_path)).running():
+                await befriend(anna, bruno)
+                await settle(15)
+                (alert,) = await alerts(anna)
+        assert alert.startswith("the older pkn of Bruno ignores")
+        assert alert.endswith(f"{act} under a wrong date; ask them to update pkn")
+        async with bruno.running():
+            await meet(bruno, anna)
+            await settle()
+            assert not await alerts(anna)
+
+
 @pytest.mark.long
 @pytest.mark.needs("release")
 @pytest.mark.needs("posix")
