@@ -311,6 +311,26 @@ async def test_people_whose_pkn_ignores_a_computers_record_are_named(
             assert not await alerts(anna)
 
 
+async def test_strangers_do_not_outvote_a_colleagues_clock(tmp_path: Path) -> None:
+    strangers = [Inside(name, tmp_path) for name in ("Xena", "Yuri")]
+    for stranger in strangers:
+        stranger.offset = YEAR
+    async with (
+        wiki(tmp_path, "Anna", "Bruno") as (anna, bruno),
+        strangers[0].running(),
+        strangers[1].running(),
+    ):
+        for stranger in strangers:
+            await meet(stranger, anna)
+        await settle()
+        assert not await alerts(anna)
+        anna.offset = 3 * DAY
+        await write(anna, "Otter", CIRCLE)
+        anna.offset = 0
+        await settle(65)
+        assert readable(bruno) == {"Otter"}
+
+
 @pytest.mark.long
 @pytest.mark.needs("release")
 @pytest.mark.needs("posix")

@@ -115,11 +115,11 @@ class Clocks:
         ]
 
     def _offsets(self) -> dict[DeviceId, int]:
-        """Measure how far this clock is ahead of each connected device."""
+        """Measure how far this clock is ahead of each connected device. Strangers count only if alone."""
         here, starts = self._start(), self._agreed | self._began
-        return {
-            device: here - began for device, began in starts.items() if device in self._network.connections
-        }
+        connected = [device for device in starts if device in self._network.connections]
+        known = [device for device in connected if self._author(device) in self._people.view.neighbours]
+        return {device: here - starts[device] for device in known or connected}
 
     def _author(self, device: DeviceId) -> AuthorId:
         return self._network.connections[device].peer.author
