@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.collections import MoveRequest
+from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
@@ -21,6 +22,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
 from tests.support.machines import another_machine, befriend, join, key, meet, readable, write
 from tests.support.office import can_open, circles
+from tests.support.page import browser_of
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.sharing import rows
@@ -154,6 +156,13 @@ async def test_pages_from_the_far_future_are_listed_last(tmp_path: Path) -> None
             assert [item.title for item in found.items] == [title]
             cursor = found.cursor
         assert cursor is None
+        changes = partial(bruno.daemon.library.collections.changes, TreeRequest(CIRCLE), since=None, limit=1)
+        recent = [(await changes(skip=skip)).found[0] for skip in range(3)]
+        assert [entry.title for entry in recent] == ["Today", "Latest", "Later"]
+        await change(bruno, recent[2].id, "Later", "Later\n\nEdited.")
+        async with browser_of(bruno.daemon) as browser:
+            shown = (await browser.get(f"/recent?circle={CIRCLE}"))[1].partition("<main")[2]
+        assert shown.rindex(">Later<") < shown.rindex(">Today<") < shown.rindex(">Latest<")
 
 
 async def test_a_computer_that_a_fast_clock_removed_changes_no_members(tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
@@ -72,7 +73,7 @@ def changes_in(
     """List each item's last change, newest first. `collection` is the ids of some circles, or of one owner.
 
     If the time `since` is given, list only changes by other people that arrived on this machine after it.
-    They count however long ago they were made.
+    They count however long ago they were made. Changes from over a day ahead count as the oldest.
     """
     values: list[object]
     if isinstance(collection, bytes):
@@ -88,18 +89,21 @@ def changes_in(
     # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
     many = f"SELECT 1 FROM item_state WHERE {inside} AND {apart} LIMIT 1 OFFSET {_FEW}"
     is_by_time = since is None and not isinstance(collection, bytes) and db.execute(many, values).fetchone()
-    tables = (
-        "record INDEXED BY record_listed CROSS JOIN item_state"
-        if is_by_time
-        else "item_state CROSS JOIN record"
-    )
+    by_time = "record INDEXED BY record_listed CROSS JOIN item_state"
+    usual = by_time if is_by_time else "item_state CROSS JOIN record"
     columns = "record.item, time, record.rowid AS row"
     is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
-    rows = db.execute(
-        "SELECT item, max(row), pages, first, last FROM ("
+    latest = now + REFUSED_AHEAD_MS
+    texts = " UNION ALL ".join(
         f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM {tables}"
         f" ON record.rowid = item_state.record WHERE {apart} AND {inside} AND received > ?"
-        f" AND (author <> ? OR state NOT NULL) AND {shown} ORDER BY time DESC, row DESC LIMIT ?)"
+        f" AND (author <> ? OR state NOT NULL) AND {shown} AND {stretch}"
+        " ORDER BY time DESC, row DESC LIMIT ?)"
+        for tables, stretch in ((usual, "+time <= ?"), (by_time, "time > ?"))
+    )
+    of_texts = (*values, *news, *limits, latest, skip + limit + 1)
+    rows = db.execute(
+        f"SELECT item, max(row), pages, first, last FROM ({texts}"
         f" UNION ALL SELECT {columns}, 1, NULL, NULL FROM record CROSS JOIN item_state USING (item)"
         f" WHERE kind = '{PLACE}' AND understood AND NOT attached AND batch IS NULL"
         f" AND {inside} AND {is_news}"
@@ -107,16 +111,18 @@ def changes_in(
         " count(*) AS pages, min(folder) AS first, max(folder) AS last FROM item_state"
         f" WHERE batch NOT NULL AND NOT attached AND {inside} GROUP BY circle, batch)"
         f" CROSS JOIN record ON record.rowid = latest WHERE {is_news} AND (kind = '{PLACE}' OR {shown}))"
-        " GROUP BY item, pages ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
-        (*values, *news, *limits, skip + limit + 1, *values, *news, *values, *news, *limits, limit + 1, skip),
+        " GROUP BY item, pages ORDER BY max(iif(time > ?, 0, time)) DESC, max(time) DESC, max(row) DESC"
+        " LIMIT ? OFFSET ?",
+        (*of_texts, *of_texts, *values, *news, *values, *news, *limits, latest, limit + 1, skip),
     ).fetchall()
     found = (
-        _change(db, view, state_of(db, item), since)
+        _change(db, view, state_of(db, item), since, latest)
         if count == 1
         else _batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
         for item, row, count, first, last in rows[:limit]
     )
-    return Changes(sorted(filter(None, found), key=lambda one: -one.time), len(rows) > limit)
+    ordered = sorted(filter(None, found), key=lambda change: (change.time > latest, -change.time))
+    return Changes(ordered, len(rows) > limit)
 
 
 def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str) -> Change | None:
@@ -148,26 +154,30 @@ def _batch(db: sqlite3.Connection, view: PeopleView, row: int, count: int, folde
     )
 
 
-def _change(db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None) -> Change | None:
+def _change(
+    db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None, latest: int
+) -> Change | None:
     if not state.heads or state.ended:
         return None
     if since is not None:
-        new = [one for one in _records(db, state.item, "received > ?", since) if one.author != view.me]
-        return _told(db, view, state, new, _records(db, state.item, "received <= ?", since, limit=1))
-    records = _records(db, state.item, "received > ?", -1)
+        new = [
+            one for one in _records(db, state.item, latest, "received > ?", since) if one.author != view.me
+        ]
+        return _told(db, view, state, new, _records(db, state.item, latest, "received <= ?", since, limit=1))
+    records = _records(db, state.item, latest, "received > ?", -1)
     # A new position within the folder is no change, so the record before it may be the last one.
     told = (_told(db, view, state, [one], records[at + 1 : at + 2]) for at, one in enumerate(records))
     return next(filter(None, told), None)
 
 
 def _records(
-    db: sqlite3.Connection, item: Cid, condition: str, value: int, limit: int = _MOST_RECORDS
+    db: sqlite3.Connection, item: Cid, latest: int, condition: str, value: int, limit: int = _MOST_RECORDS
 ) -> list[Record]:
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE item = ?"
         f" AND +kind IN ({ITEM_KIND_LIST}, '{PLACE}') AND understood AND {_NOT_BLOCKED} AND {condition}"
-        " ORDER BY time DESC, id DESC LIMIT ?) ORDER BY time DESC, id DESC",
-        (item, value, limit),
+        " ORDER BY time > ?, time DESC, id DESC LIMIT ?) ORDER BY time > ?, time DESC, id DESC",
+        (item, value, latest, limit, latest),
     )
     return [decoded(block) for (block,) in rows]
 

@@ -43,7 +43,8 @@ async def recent_lines(
         else:
             folder = posixpath.commonpath([one.folder for one in group])
             shown.append((group[0]._replace(folder=folder), len(group)))
-    shown.sort(key=lambda pair: -pair[0].time)
+    times = [change.time for change in changes.found]
+    shown.sort(key=lambda pair: times.index(pair[0].time))
     places = await collections.folder_labels({(one.audience, one.folder) for one, _ in shown})
     return Lines(
         [Line(one, pages, places[one.audience, one.folder]) for one, pages in shown], changes.has_more
