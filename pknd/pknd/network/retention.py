@@ -49,7 +49,10 @@ _FULL_SHARE = 0.9
 
 
 class Retention:
-    """Room on the disk. `online` gives the connected authors, `max_disk` the bytes for others' items."""
+    """Room on the disk. `online` gives the connected authors, `max_disk` the bytes for others' items.
+
+    `clock_off` tells how many ms this clock is ahead of the peers'.
+    """
 
     def __init__(
         self,
@@ -58,11 +61,13 @@ class Retention:
         *,
         online: Callable[[], frozenset[AuthorId]],
         max_disk: Callable[[], int],
+        clock_off: Callable[[], int | None] = lambda: None,
     ) -> None:
         self._env = env
         self._people = people
         self._online = online
         self._max_disk = max_disk
+        self._clock_off = clock_off
 
     async def maintain(self) -> None:
         """Delete what has expired, strangers not seen for a month, and what exceeds the ceilings.
@@ -75,14 +80,14 @@ class Retention:
             log.event("store.retention_failed", LogLevel.WARNING, error=str(error))
 
     async def _maintain(self) -> None:
-        expired = await self._in_batches(
-            lambda db: remove_expired(db, now=self._env.now(), limit=_BATCH).records
-        )
+        # A fast clock hides items early, but they return with the right time.
+        now = self._env.now() - max(self._clock_off() or 0, 0)
+        expired = await self._in_batches(lambda db: remove_expired(db, now=now, limit=_BATCH).records)
         known, room = self._people.view.known, self._max_disk() // STRANGERS_SHARE
-        await self._env.store.write(partial(expire_copies, known=known, now=self._env.now(), room=room))
+        await self._env.store.write(partial(expire_copies, known=known, now=now, room=room))
         marks = await self._env.store.read(bytes_of_marks)
         await self._trim(marks)
-        gone = await self._forget_strangers(marks)
+        gone = await self._forget_strangers(marks, now)
         freed = await self._make_room(0)
         # Blocking frees pages too.
         await self._env.store.write(release_database_pages)
@@ -141,7 +146,7 @@ class Retention:
             if author != view.me and size > close_cap(share, max_disk=max_disk):
                 await self._env.store.write(partial(trim_marks, author=author))
 
-    async def _forget_strangers(self, marks: Mapping[AuthorId, int]) -> int:
+    async def _forget_strangers(self, marks: Mapping[AuthorId, int], now: int) -> int:
         view, online = self._people.view, self._online()
         ceiling = self._max_disk() // STRANGERS_SHARE
         found = await self._env.store.read(
@@ -150,7 +155,7 @@ class Retention:
             )
         )
         held = sum(stranger.bytes for stranger in found)
-        oldest = self._env.now() - STRANGER_UNSEEN_MS
+        oldest = now - STRANGER_UNSEEN_MS
         gone = 0
         for stranger in found:
             is_due = 0 < stranger.seen < oldest and not stranger.is_involved

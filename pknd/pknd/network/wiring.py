@@ -121,7 +121,9 @@ class NetworkWing:
             meeting_problem=reach.meetings.problem,
         )
         self.introducers = Introducers(channel, reach, self.directory.reached)
-        self.retention = Retention(env, people, online=channel.authors, max_disk=max_disk)
+        self.retention = Retention(
+            env, people, online=channel.authors, max_disk=max_disk, clock_off=self.clocks.off_ms
+        )
         self.fetcher = fetcher = Fetcher(
             env,
             people,

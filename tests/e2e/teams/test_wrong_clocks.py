@@ -12,7 +12,10 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
+from pknd.storage.store.records.ingest import ingest
 from tests.support.apart import Apart, awake, visit
 from tests.support.authoring import seen
 from tests.support.clocks import DAY, MINUTE, YEAR, set_clock
@@ -338,6 +341,24 @@ async def test_strangers_do_not_outvote_a_colleagues_clock(tmp_path: Path) -> No
         anna.offset = 0
         await settle(65)
         assert readable(bruno) == {"Otter"}
+
+
+async def test_a_clock_that_is_ahead_of_a_friends_deletes_nothing_early(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        keys, now = anna.env.keys, anna.now()
+        note = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=now,
+            kind="note",
+            body=Item(title="Fleeting"),
+            expires=now + DAY,
+        )
+        await anna.env.store.write(lambda db: ingest(db, note, now=now))
+        for person, kept in ((anna, 1), (bruno, 0)):
+            await set_clocks(3 * DAY, person)
+            await anna.daemon.network.maintain()
+            assert len(rows(anna, "SELECT id FROM record WHERE kind = 'note'")) == kept
 
 
 @pytest.mark.long
