@@ -397,3 +397,34 @@ def test_an_upgrade_frees_what_a_release_jammed(tmp_path: Path, jam: str) -> Non
         wait_for("Bruno's page", lambda: anna.titles("swimmer") == ["Otter"])
         assert not carl.titles("swimmer") and not carl.titles("bird")
         assert not anna.pkn("status")["alerts"]
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+@pytest.mark.needs("posix")
+def test_a_release_that_took_a_roster_from_the_future_is_asked_to_update(tmp_path: Path) -> None:
+    anna, old, carl = Node("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, "0.6.0"), Node("Carl", tmp_path)
+    with ExitStack() as stack:
+        for node in (anna, old, carl):
+            set_clock(node, 0)
+            stack.callback(node.start().kill)
+        for node in (old, carl):
+            anna.trust(node)
+            node.trust(anna)
+            anna.connect(node)
+        anna.pkn("team", "new", CIRCLE, "Bruno")
+        wait_for("the team", lambda: CIRCLE in old.run("team", "list").stdout)
+        for node in (old, anna):
+            set_clock(node, YEAR)
+        anna.pkn("team", "add", CIRCLE, "Carl")
+        wait_for("the original", lambda: len(old.pkn("team", "show", CIRCLE)["members"]) == 2)
+        for node in (old, anna):
+            node.stop()
+            set_clock(node, 0)
+            node.start()
+        wait_for("the copy", lambda: CIRCLE in carl.run("team", "list").stdout)
+        warnings = anna.pkn("team", "remove", CIRCLE, "Carl")["warnings"]
+        assert any("the older pkn of Bruno may ignore this change" in text for text in warnings)
+        old.stop()
+        stack.callback((bruno := Node("Bruno", tmp_path)).start().kill)
+        wait_for("the removal", lambda: len(bruno.pkn("team", "show", CIRCLE)["members"]) == 1)

@@ -17,6 +17,7 @@ from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
 from pknd.social.circles.arguments import any_circle, found_people
 from pknd.social.circles.continuations import offers
+from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.membership import Membership, membership
 from pknd.social.circles.section_checks import under_their_teams
 from pknd.social.circles.shown import shown_circle, with_presence
@@ -24,6 +25,7 @@ from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.settings import CORRECTED
 from pknd.storage.store.social.teams import known_circle
 
 
@@ -121,10 +123,22 @@ class CircleCommands:
         records = await self._env.store.write(change)
         return set() if records is None else await self.announce(circle.id, records)
 
-    def delays(self, circle: str) -> list[str]:
+    async def delays(self, circle: str) -> list[str]:
         """Warn of members who refuse a new roster for its date. A team's log has no dates that decide."""
         view = self._people.view
-        return [] if circle in view.teams else self._clock_warnings(view.members(circle))
+        if circle in view.teams:
+            return []
+        members, read = view.members(circle), self._env.store.read
+        said = self._clock_warnings(members)
+        # In a release that took the original of a corrected roster, that outranks this one.
+        if (await read(CORRECTED.of(circle).get) or 0) > self._env.now() and (
+            old := await read(lambda db: lacking(db, members, Ability.CORRECTED_ROSTERS))
+        ):
+            said.append(
+                f"the older pkn of {view.listed(old)} may ignore this change,"
+                " since an earlier one had a wrong date; ask them to update pkn"
+            )
+        return said
 
     async def announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
         await self._people.circles_changed(records)

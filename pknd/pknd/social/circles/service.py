@@ -134,7 +134,7 @@ class NamedCircles(SectionCommands, Participation):
             said.append(f"{self._people.view.listed(readers)} can only read and comment, as before")
         if former := self._people.view.listed(circle.removers.intersection(people) - circle.people):
             said.append(f"as a former admin, {former} could still remove people with an altered pkn")
-        return with_warnings(await self.circle(ref), *said, *self.delays(circle.id))
+        return with_warnings(await self.circle(ref), *said, *await self.delays(circle.id))
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
         """Remove people from a circle, so that they cannot read new items."""
@@ -197,7 +197,7 @@ class NamedCircles(SectionCommands, Participation):
                 f"the older pkn of {self._people.view.listed(old)} learns of removals from the founder alone,"
                 " and writes for them until then"
             )
-        return with_warnings(await self.circle(ref), *said, *self.delays(circle.id))
+        return with_warnings(await self.circle(ref), *said, *await self.delays(circle.id))
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
         """Accept the hidden changes of the named former members or readers, so that all members see them."""

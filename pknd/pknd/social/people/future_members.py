@@ -24,7 +24,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row, time_of
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.settings import OWN_STATE
+from pknd.storage.store.settings import CORRECTED, OWN_STATE
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import device_record
 from pknd.storage.store.social.teams import roster_circles
@@ -69,6 +69,8 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
     for held in originals:
         old, extra = held.record, dict(held.record.extra)
         if (roster := own.get(old.id)) is not None:
+            corrected = CORRECTED.of(roster.circle)
+            corrected.put(db, max(old.time, corrected.get(db) or 0))
             extra[ROSTER_FIELD] = _resealed(
                 db, env, roster, dates.of_members(roster, _last_before(db, held, roster, kept))
             )

@@ -96,6 +96,7 @@ ASKS_TEAM = Setting("searches:", _flag(b"1"))  # by team: whether the user's que
 CONTINUED = Setting("continued:", BYTES)  # by circle: the root that the user follows
 ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered the offer to continue
 COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
+CORRECTED = Setting("corrected:", DIGITS)  # by circle: the latest time of a roster that was signed again
 GIVEN_UP = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
 LEAVING = Setting("leaving:", TEXT)  # by team: the seats that the user has left
 MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox that the user does without

@@ -17,7 +17,7 @@ class Ability(IntEnum):
     TEAM_LOG = 3
     ROLES = SECTIONS = ERASING = LASTING_REMOVALS = 4
     LEVELS = 5
-    DEVICES_OF_ANY_DATE = 7
+    DEVICES_OF_ANY_DATE = CORRECTED_ROSTERS = 7
 
 
 def lacks(agent: str | None, ability: Ability) -> bool:
