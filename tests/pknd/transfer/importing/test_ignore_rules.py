@@ -47,6 +47,11 @@ def test_a_file_stays_out(tmp_path: Path, rules: str | bytes, name: str) -> None
     assert taken(write(tmp_path, {".pknignore": rules, name: "", "kale.md": ""})) == ["kale.md"]
 
 
+@pytest.mark.parametrize("name", ["Acme.App/docs/a.md", "03.Workflow/a.docx", "2.Band/a.pdf"])
+def test_an_ordinary_folder_with_the_ending_of_a_package_is_taken(tmp_path: Path, name: str) -> None:
+    assert taken(write(tmp_path, {name: "", "Mail.app/Contents/Info.plist": ""})) == [Path(name).name]
+
+
 def test_exceptions_and_named_folders_are_taken(tmp_path: Path) -> None:
     names = ("HR/open.md", "HR/pay.md", "Old/a.md", "Old/a.log", "A.rtfd/b.rtf", "example.app/c.md")
     write(

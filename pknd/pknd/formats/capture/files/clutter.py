@@ -90,6 +90,12 @@ _PACKAGES = (
 )
 _PACKAGES_OR_WORDS = (".app", ".pages", ".numbers", ".key", ".band", ".bundle", ".framework", ".workflow")
 """A folder of notes may have such a name too, as "example.app" does."""
+_IN_PACKAGES = frozenset(
+    {
+        *("Contents", "Info.plist", "Wrapper", "Versions", "projectData", "Alternatives"),
+        *("Index.zip", "Metadata", "preview.jpg", "QuickLook", "buildVersionHistory.plist"),
+    }
+)
 
 _UNFINISHED = (
     ".crdownload",
@@ -171,7 +177,8 @@ def clutter_by_content(names: AbstractSet[str]) -> str | None:
 def is_package(name: str, names: AbstractSet[str]) -> bool:
     """Tell whether a folder with the entries `names` is a Mac's package."""
     if name.lower().endswith(_PACKAGES_OR_WORDS):
-        return not any(inner.lower().endswith((".md", ".org")) for inner in names)
+        has_notes = any(inner.lower().endswith((".md", ".org")) for inner in names)
+        return not (has_notes or _IN_PACKAGES.isdisjoint(names))
     return name.lower().endswith(_PACKAGES)
 
 
