@@ -21,7 +21,7 @@ from pknd.formats.capture.sites.links import PICTURES
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, Entry, navigation_of
 from pknd.formats.capture.sites.scaffolding import is_scaffolding
 from pknd.formats.capture.sites.site import MARKDOWN, Site
-from pknd.formats.capture.sites.sources import joined_path, names_in, text_at
+from pknd.formats.capture.sites.sources import EXCLUDING_FILES, joined_path, names_in, text_at
 from pknd.formats.capture.sites.translation import translated
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.sources.places import ZIPPED_FOLDERS
@@ -237,7 +237,7 @@ class Sites:
 
 def _settings_in(folder: Path) -> set[str]:
     """Find the settings that may exclude pages, in a folder that cannot be listed."""
-    return {name for name in ("mkdocs.yml", "mkdocs.yaml", "conf.py") if is_there(folder / name)}
+    return {name for name in EXCLUDING_FILES if is_there(folder / name)}
 
 
 def _has_pages_in(layout: Layout, folder: Path) -> bool:

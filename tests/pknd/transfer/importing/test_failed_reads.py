@@ -138,6 +138,8 @@ async def test_a_locked_file_holds_no_note_and_no_picture_of_a_shared_note(tmp_p
     [
         ("..pknignore.icloud", ""),
         (".diary.md.icloud", ""),
+        ("..pkn-export.json.icloud", ""),
+        ("mkdocs.yml.nextcloud", ""),
         (".pkn-export.json", '{"files": {'),
         ("mkdocs.yml", "exclude_docs: [\n"),
     ],
@@ -147,6 +149,13 @@ async def test_files_wait_for_a_placeholder_or_damaged_settings(tmp_path: Path, 
     async with (ann := Inside("Ann", tmp_path)).running():
         summary = await imported(ann, folder)
         assert not summary["imported"] and "waits, because" in str(summary["failed"])
+
+
+async def test_a_wiki_waits_for_access_rules_in_the_cloud(tmp_path: Path) -> None:
+    files = {"conf/.acl.auth.php.icloud": "", "data/pages/board/fees.txt": "====== Fees ======"}
+    async with (ann := Inside("Ann", tmp_path)).running():
+        summary = await imported(ann, write(tmp_path / "wiki", files))
+        assert not summary["imported"] and "only in the cloud" in str(summary["failed"])
 
 
 @pytest.mark.slow

@@ -36,8 +36,8 @@ from pknd.formats.capture.files.media_types import (
     text_type,
 )
 from pknd.formats.capture.files.regular_files import NotRegular, open_regular, refuse_database
-from pknd.formats.capture.files.unreadable import unreadable
-from pknd.formats.capture.notes.export_notes import with_noted_fields
+from pknd.formats.capture.files.unreadable import check_downloaded, unreadable
+from pknd.formats.capture.notes.export_notes import NOTE_NAME, with_noted_fields
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
@@ -76,6 +76,8 @@ def capture_file(path: Path, *, heeds_folders: bool = True) -> Captured:
         about = os.fstat(file.fileno())
         try:
             captured = with_noted_fields(_capture(path, file, about.st_size), path)
+            if captured.audience is None:
+                check_downloaded(str(path).removesuffix(path.name) + NOTE_NAME)
         except OSError as error:
             raise unreadable(path, error) from error
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())

@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.regular_files import NotRegular
 
 UNREADABLE = "unreadable"
@@ -34,6 +35,14 @@ def is_there(path: Path | str) -> bool:
     with unless_absent(path):
         return bool(os.lstat(path))
     return False
+
+
+def check_downloaded(path: Path | str) -> None:
+    """Raise OSError if only a cloud folder's placeholder stands for a file."""
+    name = os.path.split(path)[1]
+    folder = str(path).removesuffix(name)
+    if any(os.access(folder + other, os.F_OK) for other in placeholders_of(name)) and not is_there(path):
+        raise read_error(path, "it is only in the cloud")
 
 
 def is_foreign(error: OSError) -> bool:

@@ -11,8 +11,11 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Value
+from pknd.formats.capture.files.clutter import placeholders_of
+from pknd.formats.capture.files.unreadable import check_downloaded
 from pknd.formats.capture.sites.sources import (
     EXCLUDING,
+    EXCLUDING_FILES,
     as_list,
     as_mapping,
     as_text,
@@ -71,6 +74,9 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     """
     if ".pkn-export.json" in names:
         return None
+    for name in EXCLUDING_FILES:
+        if not names.isdisjoint(placeholders_of(name)):
+            check_downloaded(folder / name)
     if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
         return _mkdocs(config, folder)
     if hosting := _named(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):

@@ -26,6 +26,7 @@ from pknd.formats.capture.syntax.headings import leading_heading
 
 EXCLUDING = ("exclude_docs", "draft_docs")
 """The settings by which MkDocs leaves out pages."""
+EXCLUDING_FILES = ("mkdocs.yml", "mkdocs.yaml", "conf.py")
 
 
 def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool = False) -> str:

@@ -11,7 +11,7 @@ from urllib.parse import quote, unquote
 
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.capture.files.regular_files import NotRegular, open_regular
-from pknd.formats.capture.files.unreadable import is_there
+from pknd.formats.capture.files.unreadable import check_downloaded, is_there
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.facts import PICTURE_TYPES
 from pknd.formats.media.pages.tidying import href, tidied
@@ -63,8 +63,11 @@ def _texts_in(folder: Path) -> Iterator[Path]:
 
 
 def _rules_of(data: Path) -> Path | None:
-    places = (one / "acl.auth.php" for one in (data.parent / "conf", data / "conf", data.parent, data))
-    return next(filter(is_there, places), None)
+    for folder in (data.parent / "conf", data / "conf", data.parent, data):
+        if is_there(rules := folder / "acl.auth.php"):
+            return rules
+        check_downloaded(rules)
+    return None
 
 
 def _has_heading(path: Path) -> bool:
