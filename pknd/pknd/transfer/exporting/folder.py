@@ -22,13 +22,16 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.files.unreadable import check_downloaded, unless_absent, unreadable
 from pknd.formats.capture.notes.export_notes import (
+    MOST_NOTE_BYTES,
     NOTE_NAME,
     ExportNote,
     NotedFields,
     NotedFile,
     note_text,
-    read_note,
+    parse_note,
 )
 from pknd.transfer.exporting.last_copies import LastCopies
 
@@ -48,7 +51,7 @@ class ExportFolder:
         """Open a folder, or make it.
 
         Raises:
-            DomainError: it is a file, or cannot be written.
+            DomainError: it is a file, or cannot be read or written.
         """
         self.root = root
         self.written = self.unchanged = self.removed = 0
@@ -60,10 +63,10 @@ class ExportFolder:
             (root / _PART_NAME).unlink(missing_ok=True)
         except OSError as error:
             raise _refused(root, error) from error
-        top = read_note(root)
+        top = _read_note(root)
         self._before: dict[str, NotedFile] = {}
         for folder in ("", *(one for one in top.folders if _is_inside(one))):
-            for name, noted in read_note(root / folder).files.items():
+            for name, noted in _read_note(root / folder).files.items():
                 if "/" not in name:
                     path = f"{folder}/{name}" if folder else name
                     self._before[path] = copies.adopted(root / path, noted)
@@ -302,6 +305,20 @@ async def filling(folder: ExportFolder) -> AsyncIterator[None]:
         await asyncio.to_thread(folder.break_off)
         raise
     await asyncio.to_thread(folder.finish)
+
+
+def _read_note(folder: Path) -> ExportNote:
+    """Read a manifest. Without it, the files of retracted items would stay for ever."""
+    path = folder / NOTE_NAME
+    try:
+        with unless_absent(path), open_regular(path) as file:
+            return parse_note(file.read(min(path.stat().st_size, MOST_NOTE_BYTES)))
+        check_downloaded(path)
+    except OSError as error:
+        raise DomainError(
+            ErrorCode.CONFLICT, unreadable(path, error).message, "export again when it can be read"
+        ) from error
+    return ExportNote()
 
 
 def _written(path: Path, pieces: Iterable[bytes]) -> str:

@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.records.ids import cid_text, dag_cbor_cid
+from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.transfer.exporting.file_names import NAME_BYTES, FreePaths, portable_name
 from pknd.transfer.exporting.folder import ExportFolder
 from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.relative_links import Target, with_relative_links
+from tests.support.failing_reads import failing
 
 ONE, OTHER = dag_cbor_cid(b"one"), dag_cbor_cid(b"other")
 
@@ -90,3 +92,14 @@ def test_links_lead_from_file_to_file_and_stay_where_they_do() -> None:
         "[[One|it]] [One \\[1\\]](One.md) ![p](../p%20q.png) [w](https://a.b) `[[one]]` [t](One.md#part)"
     )
     assert rest == ()
+
+
+async def test_a_locked_manifest_makes_no_export_forget_its_files(tmp_path: Path, env: Environment) -> None:
+    out, copies = tmp_path / "out", LastCopies(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {}))
+    first = ExportFolder(out, copies)
+    first.write("posts/retracted.html", None, b"Oops", time=1)
+    first.finish()
+    with failing(out, "posts/.pkn-export.json"), pytest.raises(DomainError, match="json cannot be read"):
+        ExportFolder(out, copies).finish()
+    ExportFolder(out, copies).finish()
+    assert not (out / "posts").exists()

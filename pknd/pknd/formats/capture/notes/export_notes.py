@@ -20,7 +20,7 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.stated_tags import cleaned
 
 NOTE_NAME = ".pkn-export.json"
-_MOST_BYTES = 256 * 1024 * 1024
+MOST_NOTE_BYTES = 256 * 1024 * 1024
 """Limit on a manifest's size, enough for a million files."""
 
 
@@ -80,7 +80,7 @@ def _read_strictly(path: Path) -> ExportNote:
 
 @word_cache(maxsize=4)
 def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
-    return _DAMAGED if size > _MOST_BYTES else parse_note(path.read_bytes())
+    return _DAMAGED if size > MOST_NOTE_BYTES else parse_note(path.read_bytes())
 
 
 def parse_note(data: bytes) -> ExportNote:
