@@ -20,6 +20,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.library.audience_changes.circle_folders import CircleFolder
 from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
 from pknd.library.deleting.losses import protected_versions
@@ -154,7 +155,7 @@ def plan_audience_change(
     ending = Ending.ERASED if by_admin else _ending(db, held, now, people)
     item = _replaced_item(db, held, now, Ending.STAYS if asked.keep else ending)
     if item.ending is not Ending.STAYS:
-        _check_file(db, old, now, people)
+        _check_file(db, old, now, people, is_wider=is_wider)
         if (now, kind) != (had, held.record.kind) and protected_versions(db, state, people):
             problem = "others have signed, approved or asked to read it, so only an admin can move it"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "ask one, or share a copy")
@@ -357,7 +358,7 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
         held = origin
 
 
-def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
+def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView, *, is_wider: bool) -> None:
     """Raise DomainError if an item was imported from a file that names an audience other than `now`.
 
     The next import of that file would undo the change of audience.
@@ -367,8 +368,11 @@ def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView)
         return
     try:
         stated = with_circle(capture_file(path), people, now).audience
-    except CaptureError:
-        return  # An import cannot read it either.
+    except CaptureError as error:
+        if is_wider and error.code == UNREADABLE:
+            advice = "the file may name fewer readers; try again when it can be read"
+            raise DomainError(ErrorCode.CONFLICT, error.message, advice) from error
+        return
     # The next import of the file would undo the change.
     if stated is not None and audience_of(now, stated, now) != now:
         raise DomainError(

@@ -11,6 +11,8 @@ from random import Random
 import pytest
 
 from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.readers import ReadersRequest
+from pknd.base.errors import DomainError
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
 from tests.support.documents import said, word_file
 from tests.support.failing_reads import failing
@@ -203,3 +205,13 @@ async def test_the_status_names_the_file_that_a_folder_waits_for(tmp_path: Path,
             async with browser_of(ann.daemon) as browser:
                 assert f"{name}, which cannot be read" in (await browser.get("/"))[1]
                 assert f"{name} cannot be read" in (await browser.get("/folders"))[1]
+
+
+async def test_a_page_gets_no_more_readers_while_its_file_is_locked(tmp_path: Path) -> None:
+    folder = write(tmp_path / "notes", {"diary.md": PRIVATE + "Dear diary", "kale.md": KALE})
+    async with (ann := Inside("Ann", tmp_path)).running() as daemon:
+        await imported(ann, folder)
+        with failing(folder, "diary.md"), pytest.raises(DomainError, match="It is locked"):
+            await daemon.library.readers.change("diary", ReadersRequest("trusted", confirmed=True))
+        with failing(folder, "kale.md"):
+            await daemon.library.readers.change("Kale", ReadersRequest("private", confirmed=True))
