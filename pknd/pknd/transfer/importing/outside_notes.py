@@ -85,13 +85,7 @@ def links_of_left_out(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
-
-    def note_error(error: OSError) -> None:
-        is_closed = is_foreign(error) or any(map(_OF_SYSTEMS.fullmatch, Path(error.filename).parts))
-        if not (is_closed or isinstance(error, FileNotFoundError | NotADirectoryError)):
-            errors.append(error)
-
-    ignored = (islice(_files(file.path, note_error), _MOST_FILES) for file in left_out if file.ignored)
+    ignored = (islice(_files(file.path, errors), _MOST_FILES) for file in left_out if file.ignored)
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP):
             try:
@@ -102,7 +96,13 @@ def links_of_left_out(
             errors.append(read_error(path, "it is only in the cloud"))
 
 
-def _files(top: Path, note_error: Callable[[OSError], None]) -> Iterator[Path]:
+def _files(top: Path, errors: list[OSError]) -> Iterator[Path]:
+    def note_error(error: OSError) -> None:
+        names = Path(error.filename).relative_to(top.parent).parts
+        is_closed = is_foreign(error) or any(map(_OF_SYSTEMS.fullmatch, names))
+        if not (is_closed or isinstance(error, FileNotFoundError | NotADirectoryError)):
+            errors.append(error)
+
     yield top
     if top.name not in _OF_PROGRAMS and not os.path.isfile(top):  # noqa: PTH113 - this one never raises
         for folder, folders, names in os.walk(top, onerror=note_error):

@@ -215,3 +215,11 @@ async def test_a_page_gets_no_more_readers_while_its_file_is_locked(tmp_path: Pa
             await daemon.library.readers.change("diary", ReadersRequest("trusted", confirmed=True))
         with failing(folder, "kale.md"):
             await daemon.library.readers.change("Kale", ReadersRequest("private", confirmed=True))
+
+
+async def test_a_picture_waits_in_a_folder_that_is_named_like_one_of_the_system(tmp_path: Path) -> None:
+    files = {name: FILES[name][0] for name in (".pknignore", "journal/monday.md", "rash.png")}
+    folder = write(tmp_path / "My Pictures", files)
+    async with (ann := Inside("Ann", tmp_path)).running():
+        with failing(folder, "journal"):
+            assert not (await imported(ann, folder))["imported"]
