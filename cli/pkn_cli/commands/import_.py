@@ -41,9 +41,9 @@ from pkn_protocol.control.work import (
 )
 
 # Most lines about single files; --json has all of them.
+_MOST_SAID = 10
 _MOST_CAUTIONS = 100
 """The user has to check each of these files."""
-_MOST_SAID = 10
 _PLAN_COLUMNS = 100
 
 
@@ -452,6 +452,8 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     if not (asking or summary.dry_run):
         _say_moves(app, summary)
     left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
+    # The daemon tells only once of files that are left out now.
+    most = len(left) if any(item.now == "nobody" for item in left) else _MOST_SAID
     _few(
         app,
         [
@@ -459,11 +461,12 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
             f"{_readers(one.audience)}; to retract that: {typed(f'retract {item_ref(one.id)}')}"
             for one in left
         ],
+        most,
     )
-    if 1 < len(left) <= _MOST_SAID:
+    if 1 < len(left) <= most:
         refs = " ".join(item_ref(one.id) for one in left)
         _note(app, f"to retract them all at once: {typed(f'retract {refs}')}")
-    elif len(left) > _MOST_SAID:
+    elif len(left) > most:
         _note(app, f"to see the earlier items: {typed(f'list --mine --to {left[0].audience}')}")
     _few(
         app,
