@@ -33,6 +33,8 @@ OPEN: list[m.Message] = [
     m.Parts(1, (m.Part(0, m.Form.CODE, b"c" * 17), m.Part(1, m.Form.PRINT, b"p" * 16)), more=True),
     m.Lacks(1, (m.Part(0, m.Form.SHORT, HASH),), (m.RowIds(b"", HASH, 671, m.Form.WHOLE, KEY),), more=True),
     m.Fetch((CID,), devices=True),
+    m.Fetch((CID,), devices=True, through=m.Through(CID, whole=True)),
+    m.Records((), whole=True),
     m.Fetch((CID,), devices=True, through=m.Through(CID, 2, content=True)),
     m.Records((), (CID,), age_ms=86_400_000, lacks="limit"),
     m.Fetch(shorts=(m.ShortIds(HASH, (ShortId(HASH), ShortId(b"g" * 8))),)),

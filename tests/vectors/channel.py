@@ -95,6 +95,8 @@ def _messages() -> list[tuple[str, m.Message]]:
         ("a graft to everybody's tree without records", m.Graft(ANN, (), m.Tree.EVERYBODY)),
         ("a prune of an author", m.Prune(ANN, m.Tree.AUTHOR)),
         ("a prune of everybody", m.Prune(ANN, m.Tree.EVERYBODY)),
+        ("a fetch of an item's state", m.Fetch((CID,), True, through=m.Through(CID, whole=True))),
+        ("a reply with an item's state", m.Records((b"block",), whole=True)),
         ("a fetch through a go-between", m.Fetch((CID,), True, through=m.Through(CID, 2, content=True))),
         ("a copy that was confirmed a day ago", m.Records((b"one block",), age_ms=86_400_000)),
         ("a content beyond the day's limit", m.Records((), lacks="limit")),

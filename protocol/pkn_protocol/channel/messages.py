@@ -274,12 +274,13 @@ MOST_STEPS = 3
 class Through:
     """A request for a public item as it is now. The receiver may ask on, with one of the `steps` less.
 
-    With `content` it first fetches the payload.
+    With `content` it first fetches the payload. `whole` asks for all heads and the comments too.
     """
 
     item: Cid
     steps: int = MOST_STEPS
     content: bool = False
+    whole: bool = False
 
 
 @value_class
@@ -305,6 +306,8 @@ class Records:
     """For `through`: the time since the sender's copy was confirmed."""
     lacks: str = ""
     """For `through`: the reason why the sender has not got the content."""
+    whole: bool = False
+    """For `through`: the blocks are the item's state, so that absent records have left it."""
 
 
 @value_class

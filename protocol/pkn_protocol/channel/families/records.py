@@ -38,7 +38,9 @@ def _short_ids(value: Value) -> m.ShortIds:
 
 def _through(fields: Fields) -> m.Through | None:
     steps = fields.optional_integer("through", 1, m.MOST_STEPS)
-    return None if steps is None else m.Through(fields.record("item"), steps, flag(fields, "content"))
+    if steps is None:
+        return None
+    return m.Through(fields.record("item"), steps, flag(fields, "content"), flag(fields, "whole"))
 
 
 def _fetch(fields: Fields) -> m.Fetch:
@@ -61,6 +63,7 @@ def _write_fetch(fetch: m.Fetch) -> dict[str, Value]:
         fields["shorts"] = [[part.author, b"".join(part.shorts)] for part in fetch.shorts]
     if through := fetch.through:
         fields |= {"through": through.steps, "item": CidLink(through.item), "content": through.content}
+        fields |= {"whole": True} if through.whole else {}
     return fields
 
 
@@ -71,11 +74,12 @@ def _records(fields: Fields) -> m.Records:
         flag(fields, "more"),
         fields.optional_integer("age", 0, 2**48) or 0,
         fields.optional_text("lacks", 32) or "",
+        flag(fields, "whole"),
     )
 
 
 def _write_records(records: m.Records) -> dict[str, Value]:
-    told: dict[str, Value] = {"age": records.age_ms, "lacks": records.lacks}
+    told: dict[str, Value] = {"age": records.age_ms, "lacks": records.lacks, "whole": records.whole}
     return {
         "blocks": list(records.blocks),
         "missing": list(map(CidLink, records.missing)),
