@@ -1017,7 +1017,8 @@ CREATE TABLE supplied (
     device BLOB NOT NULL,
     confirmed INTEGER NOT NULL,
     opened INTEGER NOT NULL,
-    lapsed INTEGER NOT NULL DEFAULT 0
+    lapsed INTEGER NOT NULL DEFAULT 0,
+    records BLOB NOT NULL DEFAULT x''
 ) WITHOUT ROWID;
 
 CREATE TABLE tag (

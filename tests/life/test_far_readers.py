@@ -18,7 +18,7 @@ OUTER = "SELECT id FROM record WHERE inner IN (SELECT rowid FROM record WHERE id
 
 def replies(asker, cid):
     """Ask every peer for an id in each way, and return the replies without that id."""
-    ways = None, m.Through(cid), m.Through(cid, content=True)
+    ways = None, m.Through(cid), m.Through(cid, whole=True), m.Through(cid, content=True)
     found = [
         Background.current().run(connection.request(m.Fetch((cid,), True, through=way), timeout_s=30))
         for connection in list(asker.inside.daemon.network.channel.connections.values())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import click
@@ -30,7 +31,7 @@ from pkn_protocol.control.items import (
     TextState,
     Wait,
 )
-from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.control.references import FIRST_VERSION, split_version
 from pkn_protocol.control.work import Progress
 from pkn_protocol.file_formats import document_format
 
@@ -38,6 +39,7 @@ _DEFAULT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
 _LOST = "original-changed"
 # HTML source is not shown.
+_WHOLE_ID = re.compile("[a-z2-7]{52}")
 _HTML = "text/html"
 _NO_CIRCLES = ("public", "trusted", "private")
 
@@ -68,25 +70,33 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     """
     is_read = columns() is not None and not (app.json or every)
     here = ShowOptions(fetch=False, page=int(is_read) if page is None else page)
+    # The daemon asks a go-between only if it may fetch.
+    asking = replace(here, fetch=True, timeout_ms=1)
     try:
         reply = app.client.json(ITEM.of(item), here)
     except Failure as failure:
-        if failure.code != ErrorCode.BAD_REQUEST or page is not None or not is_read:
+        if failure.code == ErrorCode.NO_SUCH_ITEM and not local and _WHOLE_ID.search(item):
+            # A friend's text may link it.
+            reply = app.client.json(ITEM.of(item), asking)
+        elif failure.code == ErrorCode.BAD_REQUEST and page is None and is_read:
+            # An older daemon knows no pages.
+            here, asking = replace(here, page=0), replace(asking, page=0)
+            reply = app.client.json(ITEM.of(item), here)
+        else:
             raise
-        # An older daemon knows no pages.
-        here = ShowOptions(fetch=False)
-        reply = app.client.json(ITEM.of(item), here)
     detail = read(ItemDetail, reply)
-    if detail.through and not local:
-        # The daemon asks the go-between for edits only if it may fetch.
-        reply = app.client.json(ITEM.of(detail.item), replace(here, fetch=True, timeout_ms=1))
+    if not local and _may_be_far(detail) and split_version(item)[1] is None:
+        reply = app.client.json(ITEM.of(detail.item if detail.heads == (detail.id,) else item), asking)
         detail = read(ItemDetail, reply)
     if not local and _is_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
         reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")
         _fetch(app, reference, timeout)
         reply = app.client.json(ITEM.of(reference), here)
-    elif not local and (detail.awaited or len(detail.heads) > max(len(detail.shown), 1)):
+        detail = read(ItemDetail, reply)
+    if not (local or _is_missing(detail)) and (
+        detail.awaited or len(detail.heads) > max(len(detail.shown), 1)
+    ):
         # The daemon waits only once for a text that the reader can do without.
         reply = app.client.json(
             ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=here.page)
@@ -144,6 +154,14 @@ def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
             advice = typed(f"show {reference_of(detail)} --page {following}")
             more = f"; for older ones: {advice}" if (following - 1) * PAGE_LENGTH < total else ""
             app.note(f"there are {total} {what}{more}")
+
+
+def _may_be_far(detail: ItemDetail) -> bool:
+    """Tell whether a go-between may have news of an item, or the items that it links."""
+    is_open = (detail.kind, detail.audience) == ("page", "public") and detail.id != detail.item
+    return detail.id in detail.heads and bool(
+        detail.through or is_open or len(detail.links) > len(detail.linked)
+    )
 
 
 def _is_missing(detail: ItemDetail) -> bool:

@@ -286,10 +286,11 @@ def _thread_lines(
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     name = name_of(comment, own=comment.own)
+    way = f"through {harmless(comment.through)}" if comment.through else distance_name(comment.distance)
     near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
         "",
-        *([] if near else [distance_name(comment.distance)]),
+        *([] if near else [way]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
         *filter(None, [label]),

@@ -16,7 +16,6 @@ from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
 from pknd.library.copies.go_between import GoBetween
 from pknd.library.copies.service import Copies
-from pknd.library.copies.shared_items import SharedItems
 from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.drafts.service import Drafts
 from pknd.library.drafts.sweeping import Sweeping
@@ -91,7 +90,6 @@ class LibraryWing:
         )
         people.wire(self.publisher, online=channel.authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
-        self.shared = SharedItems(env, people)
         self.copies = copies = Copies(env, people, channel, sync, fetcher)
         fetcher.through_friend = copies.ask_for_content
         go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
@@ -156,9 +154,7 @@ class LibraryWing:
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
         self.live = Live(env, people, colleagues, publisher, items)
         self.drafts = Drafts(env, publisher, items, self.live)
-        self.peer_handlers = PeerHandlers(
-            env, people, network, responder.answer, go_between.give, self.shared.met, self.live
-        )
+        self.peer_handlers = PeerHandlers(env, people, network, responder.answer, go_between.give, self.live)
         self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
         self.readers = ItemReaders(env, publisher, items, items.deleting)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
@@ -199,8 +195,8 @@ class LibraryWing:
             await asyncio.to_thread(part.close)
 
     def _fetch_shared(self, taken: Taken, connection: Connection | None) -> None:
-        if connection is not None:
-            self._network.late_writes.begin(self.shared.arrived(taken.cited, connection))
+        if connection is not None and any(record.kind == "share" for record in taken.cited):
+            self._network.late_writes.begin(self.copies.fetch_shared(connection.peer.author))
 
     async def _rename(self, config: Config) -> None:
         if config.name is not None:

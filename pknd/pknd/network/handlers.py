@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
 from pkn_protocol.channel import messages as m
@@ -36,14 +36,13 @@ class LiveHandlers(Protocol):
 
 @value_class
 class PeerHandlers:
-    """Passes events of the channel to the services. `answer`, `give` and `met` belong to the search."""
+    """Passes events of the channel to the services. `answer` and `give` belong to the search."""
 
     env: Environment
     people: People
     wing: NetworkWing
     answer: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
     give: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
-    met: Callable[[Connection], Awaitable[None]]
     live: LiveHandlers
 
     def refusal(self, peer: PeerAuthenticated) -> str | None:
@@ -74,7 +73,6 @@ class PeerHandlers:
         self.live.met(connection)
         await self.wing.directory.remember(connection)
         self.env.store.changes.tell(Topic.CONNECTIONS)
-        self.wing.late_writes.begin(self.met(connection))
         self.wing.joining.met(connection)
         async with (
             self.wing.exchange.serving(connection),

@@ -85,6 +85,8 @@ class Comment:
     """The thread that this comment begins is resolved. A reply says who did that."""
     onward: bool = field(default=False, kw_only=True)
     """This answer to a passed-on question goes back to the asker."""
+    through: str | None = field(default=None, kw_only=True)
+    """The friend or colleague who supplied this comment with a far item."""
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

@@ -85,7 +85,7 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
 
 
 def is_by_stranger(comment: Comment) -> bool:
-    return comment.distance is None and not comment.own and not comment.in_circle
+    return comment.distance is None and not (comment.own or comment.in_circle or comment.through)
 
 
 def _distance(comment: Comment) -> int:

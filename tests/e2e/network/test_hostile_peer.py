@@ -345,7 +345,7 @@ async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(t
     cut_off = asyncio.Event()
 
     async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
-        assert message == m.Fetch((item.id,), devices=True)
+        assert message == m.Fetch((item.id,), devices=True, through=m.Through(item.id, whole=True))
         try:
             while True:
                 yield m.Records((stranger.device_record().block, item.block), more=True)

@@ -1,8 +1,7 @@
 """Anna, Carla, Bea and Dora stand in a chain, and nobody vouches: results from afar open and stay current."""
 
+# ruff: noqa: F811
 from __future__ import annotations
-
-from itertools import pairwise
 
 import pytest
 from playwright.sync_api import expect
@@ -13,8 +12,9 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.library.search.second_try import final_result
+from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.chromium import Visit, chromium  # noqa: F401
-from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.liar import Liar
 from tests.support.links import linked
@@ -22,30 +22,7 @@ from tests.support.photos import photo
 from tests.support.released import ReleasedNode
 
 LONG = "# Autoclave\n\n![plan](plan.png)\n\n" + "Wait, look again, and write it down.\n\n" * 2000 + "Rinse.\n"
-MONTH_MS = 31 * 86_400_000
 slow = pytest.mark.slow
-
-
-def link(*people):
-    for one, other in pairwise(people):
-        trust_each_other(one, other)
-        one.connect(other)
-
-
-@pytest.fixture
-def chain(tmp_path, monkeypatch):
-    # A busy machine must not pass for a sleeping friend.
-    monkeypatch.setattr("pknd.library.copies.service._RECORD_SECONDS", 10.0)
-    people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
-    with running(*people):
-        link(*people)
-        yield people
-
-
-def publish(author, text="# Autoclave\n\nDescale it with vinegar.\n", *more):
-    item = author.publish(text, "--to", "public", *more)
-    settle()
-    return item
 
 
 def publish_with_picture(author, tmp_path):
@@ -54,14 +31,6 @@ def publish_with_picture(author, tmp_path):
     (folder / "autoclave.md").write_text(LONG)
     author.pkn("import", str(folder), "--to", "public", "--yes")
     settle()
-
-
-def opened(reader, word="autoclave"):
-    return reader.pkn("show", reader.query(word, "--timeout", "30")[0]["item"])
-
-
-def listed(person, *more):
-    return [one["title"] for one in person.pkn("list", *more)["items"]]
 
 
 def fetched(asker, holder, item, payload):
@@ -262,7 +231,7 @@ def test_passers_by_come_last_but_a_friends_supply_does_not(chain, tmp_path):
 
 
 @slow
-def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chromium, tmp_path):  # noqa: F811
+def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chromium, tmp_path):
     anna, _, bea, _ = chain
     anna.publish("# Rota\n\nThe autoclave is free on Friday.\n")
     publish_with_picture(bea, tmp_path)

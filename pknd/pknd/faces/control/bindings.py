@@ -238,6 +238,11 @@ def _signing(router: Router, to: Services) -> None:
 
 
 def _finding(router: Router, to: Services) -> None:
+    async def watch(asked: news.WatchedRequest) -> news.Watched:
+        if asked.item:
+            await to.library.copies.open(asked.item)
+        return await to.library.watching.begin(asked)
+
     bind = router.bind
     bind(collections.TREE, to.library.collections.tree)
     bind(collections.MOVE, to.library.collections.move)
@@ -264,7 +269,7 @@ def _finding(router: Router, to: Services) -> None:
     bind(news.WATCHES, to.library.news.watches)
     bind(news.SAVE_WATCH, to.library.news.save)
     bind(news.REMOVE_WATCH, to.library.news.remove)
-    bind(news.BEGIN_WATCHING, to.library.watching.begin)
+    bind(news.BEGIN_WATCHING, watch)
     bind(news.END_WATCHING, to.library.watching.end)
 
 

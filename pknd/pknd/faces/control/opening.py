@@ -18,6 +18,7 @@ def opening_results(copies: Copies) -> Middleware:
             await copies.open(
                 next(iter(named.values())),
                 is_read=is_read,
+                is_download=route.endswith("/payload"),
                 is_local=request.query.get("fetch") in ("0", "false"),
             )
         elif route.startswith("/people/{"):

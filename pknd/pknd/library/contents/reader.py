@@ -31,6 +31,8 @@ from pknd.storage.store.records.lookup import Held, get
 _PUT_BACK = "put the file back, or import it as it is now"
 _TELL_EVERY_S = 0.1
 """Seconds between two progress reports."""
+_GLANCE_SECONDS = 0.01
+"""A shorter wait only starts the download, and does not count as the one wait for a text."""
 _ABSENT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MOST_WAITED = 1000
@@ -69,7 +71,8 @@ class ContentReader:
             timeout_s = 0
         elif held.record.author not in self._online():
             timeout_s = min(timeout_s, _ABSENT_SECONDS)
-        if not (is_there := await self.bring(held, timeout_s)) and held.record.id not in self._waited:
+        is_there = await self.bring(held, timeout_s)
+        if not is_there and timeout_s > _GLANCE_SECONDS and held.record.id not in self._waited:
             self._waited.append(held.record.id)
         return is_there
 

@@ -13,10 +13,11 @@ from cachetools import LRUCache
 from pkn_protocol.channel import messages as m
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Comment, Record
 from pknd.base.errors import DomainError
-from pknd.library.copies.records import author_blocks, item_records
+from pknd.library.copies.records import author_blocks, item_records, state_records
 from pknd.library.copies.service import CARRIED_BYTES, CONTENT_SECONDS, Copies
+from pknd.library.links.tables import comment_targets
 from pknd.library.search.recent_hits import RecentHits
 from pknd.network.channel.budgets import Bucket
 from pknd.network.channel.connection import Connection
@@ -27,8 +28,8 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import bytes_used, is_complete
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get
-from pknd.storage.store.records.states import current_version
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.supplied import copy_of, is_shared
 
 _ERRANDS_AN_HOUR = 3600
 """Requests of one person that this machine passes on. A page with its pictures may take dozens."""
@@ -69,9 +70,10 @@ class GoBetween:
     ) -> list[bytes]:
         """Add a forwarded hit or an author's name for a friend, and keep a copy back from others."""
         view, held = self._people.view, get(db, cid) if blocks else None
-        if held and held.record.is_item:
+        if held and (held.record.is_item or held.record.kind == "comment"):
             copy = copy_of(db, held.record.item_id)
-            if copy and (copy.lapsed or asker not in view.neighbours):
+            is_closed = copy and copy.covers(held.record) and (copy.lapsed or asker not in view.neighbours)
+            if is_closed and not is_shared(db, held.record.item_id, in_public=True):
                 blocks = []
             elif devices and asker in view.neighbours:
                 return [*author_blocks(db, held.record.author, named=True), *blocks]
@@ -96,15 +98,15 @@ class GoBetween:
         if through.content:
             held = await read(
                 lambda db: (
-                    get(db, cid) if cid in {one.id for one in self._given(db, asker, through.item)} else None
+                    get(db, cid)
+                    if cid in {one.id for one in self._given(db, asker, through.item, whole=True)}
+                    else None
                 )
             )
             return m.Records((), lacks=lacks or (await self._carry(asker, held, onward) if held else "away"))
-        if not lacks and (
-            held := await read(lambda db: copy_of(db, through.item) and current_version(db, through.item))
-        ):
-            await self._copies.bring(held.record, onward, asker=asker)
-        return await read(lambda db: self._reply(db, asker, cid, through.item))
+        if not lacks:
+            await self._copies.update(through.item, onward.steps, asker)
+        return await read(lambda db: self._reply(db, asker, cid, through))
 
     def _may_ask(self, asker: AuthorId) -> bool:
         now = self._env.monotonic()
@@ -120,7 +122,7 @@ class GoBetween:
         here = partial(self._env.store.read, lambda db: bytes_used(db, held.rowid))
         if payload.size > CARRIED_BYTES or not self._charge(asker, max(0, payload.size - await here())):
             return "limit"
-        reply = await self._copies.bring(held.record, onward, asker=asker)
+        reply = await self._copies.bring_content(held.record, onward.steps, asker)
         began, seconds = self._env.monotonic(), CONTENT_SECONDS - 1
         lacks = "slow" if reply and reply.lacks == "slow" else "away"
         try:
@@ -133,21 +135,31 @@ class GoBetween:
         self._charge(asker, min(0, await here() - payload.size))
         return lacks
 
-    def _given(self, db: sqlite3.Connection, asker: AuthorId, item: Cid) -> list[Record]:
+    def _given(
+        self, db: sqlite3.Connection, asker: AuthorId, item: Cid, *, whole: bool = False
+    ) -> list[Record]:
         view = self._people.view
-        if asker in view.neighbours:
-            return item_records(db, item, view.neighbours)
-        return [] if copy_of(db, item) else item_records(db, item, view.near)
+        if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
+            return []
+        authors = view.neighbours if asker in view.neighbours else view.near
+        records = item_records(db, item, authors)
+        if whole and records and records[0].is_item:
+            records += state_records(db, records[0], authors)
+        return list({record.id: record for record in records if record.author not in view.blocked}.values())
 
-    def _reply(self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, item: Cid) -> m.Records:
+    def _reply(self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         """Give an item and those that it links, as far as one message holds them."""
-        if not (records := self._given(db, asker, item)):
+        item = through.item
+        if not (records := self._given(db, asker, item, whole=through.whole)):
             return m.Records((), (cid,))
-        linked = [
-            one
-            for other in linked_ids(db, records[0])[:_MOST_LINKED]
-            for one in self._given(db, asker, other)
-        ]
+        links, heads = list[Cid](), {records[0].id, *state_of(db, item).heads}
+        for record in records:
+            if record.id in heads:
+                links += linked_ids(db, record)
+            elif isinstance(record.body, Comment) and "[[" in record.body.text and len(links) < _MOST_LINKED:
+                links += comment_targets(db, records[0], record.author, record.body.text)[0].values()
+        others = [other for other in dict.fromkeys(links) if other != item]
+        linked = [record for other in others[:_MOST_LINKED] for record in self._given(db, asker, other)]
         blocks, authors = list[bytes](), set[AuthorId]()
         for record in records + sorted(linked, key=lambda one: one.kind != "file"):
             if record.author not in authors:
@@ -156,6 +168,5 @@ class GoBetween:
             blocks.append(record.block)
         fitting = sum(size <= m.MOST_RECORD_BYTES for size in accumulate(map(len, blocks[:_MOST_BLOCKS])))
         copy = copy_of(db, item)
-        return m.Records(
-            tuple(blocks[:fitting]), age_ms=max(0, self._env.now() - copy.confirmed) if copy else 0
-        )
+        age = max(0, self._env.now() - copy.confirmed) if copy else 0
+        return m.Records(tuple(blocks[:fitting]), age_ms=age, whole=through.whole)

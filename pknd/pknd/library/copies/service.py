@@ -6,22 +6,37 @@ import asyncio
 import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
+from itertools import product
 from weakref import WeakKeyDictionary, WeakSet
+
+from cachetools import TTLCache
 
 from pkn_protocol import amounts
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.references import split_version, without_address
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid, did_key
+from pkn_protocol.records.ids import AuthorId, Cid, did_key, is_record_cid
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.library.copies.records import Source, belonging, is_ended, store_copies, store_strangers
+from pknd.library.copies.records import Source, belonging, is_news, store_copies, store_strangers
+from pknd.library.copies.suppliers import (
+    Wanted,
+    wanted_from,
+    wanted_links,
+    wanted_shares,
+    wanted_target,
+    wanted_update,
+)
 from pknd.library.references import find_item, id_range
 from pknd.library.search.peer_query import valid_records
 from pknd.library.search.recent_hits import RecentHits, Supply
+from pknd.library.versions.item_text import held_versions
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
+from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -31,8 +46,8 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import travelling
-from pknd.storage.store.records.states import current_version
-from pknd.storage.store.records.supplied import Copy, all_copies, copy_of, put_copy, remove_copy
+from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened
 
 CARRIED_BYTES = 32 * 1024 * 1024
 """The largest content that a go-between fetches for somebody."""
@@ -43,8 +58,10 @@ _ASLEEP_SECONDS = 45.0
 _AT_ONCE = 2
 """Requests of each kind on a connection. Queries share its eight places."""
 _ROUND_SECONDS, _ROUND_COPIES = 3600.0, 50
-_EXACT_MS = 600_000
-"""A confirmation within this time is not written. Each write makes open browsers ask again."""
+_MOST_ASKED = 3
+"""People who are asked for one item, in turn."""
+_READING_LINKS, _REMEMBERED_LINKS, _LINK_SECONDS = 16, 4096, 600.0
+"""Missing links that one reading asks for. A dead one delays no further reading for this long."""
 _PROBLEMS = {
     "away": "{} could not get it, since no computer that has it is connected there",
     "limit": "{} passes on no more contents today",
@@ -55,7 +72,7 @@ _PROBLEMS = {
 
 
 class Copies:
-    """The asking side. Each step asks one peer, so that no other learns what is read."""
+    """The asking side. It asks one peer at a time, so that few learn what is read."""
 
     def __init__(
         self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
@@ -66,16 +83,18 @@ class Copies:
         self._places: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
         self._fetcher = fetcher
         self._asleep_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
-        self._has_copies = True
-        """False spares each request a read, for the many users who have none."""
+        self._asked_links = TTLCache[Cid, bool](_REMEMBERED_LINKS, _LINK_SECONDS, env.monotonic)
+        self._fetching_shares = asyncio.Lock()
 
-    async def open(self, typed: str, *, is_read: bool, is_local: bool) -> None:
-        """Store the search result that a reference names. If it `is_read`, bring its copy up to date."""
+    async def open(
+        self, typed: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
+    ) -> None:
+        """Store the result or linked item that a reference names. If it `is_read`, bring it up to date."""
         # The route itself tells the user what is wrong with the reference.
         low = high = b""
         with suppress(DomainError):
             low, high = id_range(split_version(without_address(typed))[0])
-        near = self._people.view.neighbours
+        view = self._people.view
         hits = [
             one
             for one in self.results.values()
@@ -85,18 +104,29 @@ class Copies:
             await self.take(hit)
             self.results.pop(hit.record.id, None)
 
-        def find(db: sqlite3.Connection) -> tuple[Copy | None, Record | None]:
+        def find(db: sqlite3.Connection) -> tuple[Copy | None, Wanted | None, list[Wanted]]:
             try:
                 record = find_item(db, typed).record
-            except DomainError:
-                return None, None
-            return None if record.author in near else copy_of(db, record.item_id), record
+            except DomainError as error:
+                is_id = error.code == ErrorCode.NO_SUCH_ITEM and low == high and is_record_cid(Cid(low))
+                return None, wanted_target(db, Cid(low), view) if is_id else None, []
+            # An update could delete the very version that a download names.
+            item, is_version = record.item_id, record.item is not None and low <= record.id <= high
+            is_due = is_read or hits or (is_download and not is_version)
+            update = wanted_update(db, item, view) if is_due else None
+            return copy_of(db, item), update, wanted_links(db, item, view) if is_read else []
 
-        copy, record = await self._env.store.read(find) if self._has_copies else (None, None)
+        copy, wanted, links = await self._env.store.read(find)
         if copy and not copy.opened:
-            await self._env.store.write(partial(put_copy, copy=copy._replace(opened=True)))
-        if copy and record and (is_read or hits) and not is_local:
-            await self.bring(record, m.Through(record.item_id))
+            await self._env.store.write(partial(mark_opened, item=copy.item))
+        if is_local:
+            return
+        if wanted:
+            await self._bring(wanted, is_opened=True)
+            *_, links = await self._env.store.read(find)
+        links = [link for link in links if link.item not in self._asked_links and self._peers(link.people)]
+        self._asked_links.update((link.item, True) for link in links[:_READING_LINKS])
+        await asyncio.gather(*map(self._bring, links[:_READING_LINKS]))
 
     async def introduce(self, typed: str) -> None:
         """Store the name of a search result's author, if the user types their key."""
@@ -115,42 +145,33 @@ class Copies:
                 await self._people.refresh()
 
     async def take(self, hit: Supply) -> None:
-        await self._store(
-            [*hit.author_records, hit.record],
-            hit.record,
-            Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours),
-        )
+        source = Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
+        await self._store(hit.record.item_id, [*hit.author_records, hit.record], source)
 
-    async def bring(
-        self, record: Record, through: m.Through, *, asker: AuthorId | None = None
+    async def update(self, item: Cid, steps: int = m.MOST_STEPS, asker: AuthorId | None = None) -> None:
+        """Ask for the present state of a held item, unless sync keeps it current."""
+        if wanted := await self._env.store.read(partial(wanted_update, item=item, view=self._people.view)):
+            people = tuple(person for person in wanted.people if person != asker)
+            await self._bring(wanted._replace(people=people), steps)
+
+    async def fetch_shared(self, sender: AuthorId) -> None:
+        """Ask the person who has sent a share for the shared items that are missing."""
+        async with self._fetching_shares:
+            missing = await self._env.store.read(
+                lambda db: [share for share in wanted_shares(db) if not current_version(db, share.item)]
+            )
+            for share in missing[:_ROUND_COPIES]:
+                await self._bring(share._replace(people=(sender,)), is_opened=True, is_patient=True)
+
+    async def bring_content(
+        self, record: Record, steps: int = m.MOST_STEPS, asker: AuthorId | None = None
     ) -> m.Records | None:
-        """Ask the next peer on the way to an item's author, and store its reply. None if there is none."""
+        """Have the next peer on the way to a version's author fetch its content. None if none answers."""
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
-        connection = self._next_peer(record, copy, asker)
-        if connection is None or through.steps < 1:
+        if (connection := self._next_peer(record, copy, asker)) is None or steps < 1:
             return None
-        if not through.content and self._env.monotonic() < self._asleep_until.get(connection, 0.0):
-            return None
-        places = self._places.setdefault(connection, [asyncio.Semaphore(_AT_ONCE) for _ in range(2)])
-        seconds = through.steps * (CONTENT_SECONDS if through.content else _RECORD_SECONDS)
-        fetch = m.Fetch((record.id,), devices=True, through=through)
-        try:
-            async with asyncio.timeout(seconds), places[through.content]:
-                reply = await connection.request(fetch, timeout_s=seconds)
-        except (ConnectionClosed, TimeoutError):
-            self._asleep_until[connection] = self._env.monotonic() + _ASLEEP_SECONDS
-            return None
-        if not isinstance(reply, m.Records):
-            return None
-        if copy is not None and not through.content:
-            records = await asyncio.to_thread(valid_records, reply.blocks)
-            is_trusted = connection.peer.author in (view := self._people.view).neighbours
-            source = Source(copy.supplier, copy.device, self._env.now() - reply.age_ms, is_trusted)
-            await self._store(belonging(records, record, is_trusted=is_trusted), record, source)
-            if is_trusted and record.kind == "page" and is_ended(records, copy.item):
-                # Without the first version, the store cannot tell that the page's owner retracted it.
-                await self._env.store.write(lambda db: remove_copy(db, copy.item, view.known))
-        return reply
+        through = m.Through(record.item_id, steps, content=True)
+        return await self._request(connection, record.id, through, steps * CONTENT_SECONDS)
 
     async def ask_for_content(self, record: Record) -> str | None:
         """Have a go-between fetch a content. Return None if it has it now, or else any reason to tell."""
@@ -163,7 +184,7 @@ class Copies:
         name = view.called(peer.peer.author)
         if payload.size > CARRIED_BYTES:
             return f"{name} does not have it, and passes on at most {amounts.size(CARRIED_BYTES)}"
-        reply = await self.bring(record, m.Through(record.item_id, content=True))
+        reply = await self.bring_content(record)
         if reply is None:
             return f"{name} did not answer"
         if reply.lacks == "nothing":
@@ -173,7 +194,7 @@ class Copies:
         )
 
     async def run(self) -> None:
-        """Have copies confirmed when their supplier connects, and every hour."""
+        """Have copies and shared items confirmed when their supplier connects, and every hour."""
         wakeup, met = self._env.store.changes.wakeup(Topic.CONNECTIONS), WeakSet[Connection]()
         asked, due = dict[Cid, float](), 0.0
         while True:
@@ -181,34 +202,81 @@ class Copies:
                 met, due = WeakSet(), self._env.monotonic() + _ROUND_SECONDS
             new = {one.peer.author for one in self._network.connections.values() if one not in met}
             met.update(self._network.connections.values())
-            commits = self._env.store.changes.count(Topic.COMMITS)
-            copies = await self._env.store.read(all_copies) if self._has_copies else []
-            if commits == self._env.store.changes.count(Topic.COMMITS):
-                self._has_copies = bool(copies)
-            # In turns, so that copies which nobody confirms do not keep the others waiting.
-            asked = {one.item: asked.get(one.item, -1.0) for one in copies}
-            theirs = sorted(
-                (one.item for one in copies if new & {one.supplier, one.author}), key=asked.__getitem__
-            )
-            for item in theirs[:_ROUND_COPIES]:
-                asked[item] = self._env.monotonic()
-                await self._confirm(item)
+            if new:
+                copies, shares = await self._env.store.read(partial(wanted_from, people=new))
+                for group in shares, copies:
+                    # In turns, so that copies which nobody confirms do not keep the others waiting.
+                    for wanted in sorted(group, key=lambda wanted: asked.get(wanted.item, -1.0))[
+                        :_ROUND_COPIES
+                    ]:
+                        asked[wanted.item] = self._env.monotonic()
+                        await self._confirm(wanted)
             await wakeup.wait(due - self._env.monotonic())
 
-    async def _confirm(self, item: Cid) -> None:
-        """Update a copy. One that the user could read offline stays so."""
-        read, current = self._env.store.read, partial(current_version, item=item)
-        if (old := await read(current)) is None:
+    async def _confirm(self, wanted: Wanted) -> None:
+        """Update a copy, or fetch a shared item. One that the user could read offline stays so."""
+        read, item = self._env.store.read, wanted.item
+        if (old := await read(partial(current_version, item=item))) is None:
+            await self._bring(wanted, is_opened=True, is_patient=True)
             return
         was_readable = await read(
-            lambda db: (one := copy_of(db, item)) and one.opened and is_complete(db, old.rowid)
+            lambda db: (not (copy := copy_of(db, item)) or copy.opened) and is_complete(db, old.rowid)
         )
-        await self.bring(old.record, m.Through(item))
-        new = await read(current) if was_readable else None
-        if new and (payload := body_of(new.record).payload) and payload.size <= CARRIED_BYTES:
-            # Without room, the next reading says so.
-            with suppress(DomainError):
-                await self._fetcher.fetch(new, CONTENT_SECONDS)
+        await self.update(item)
+        wording = (await read(partial(state_of, item=item))).wording
+        ids = (*wording.merged, *wording.awaited) if was_readable else ()
+        for new in await read(partial(held_versions, ids=ids)):
+            if (payload := body_of(new.record).payload) and payload.size <= CARRIED_BYTES:
+                # Without room, the next reading says so.
+                with suppress(DomainError):
+                    await self._fetcher.fetch(new, CONTENT_SECONDS)
+
+    async def _bring(
+        self, wanted: Wanted, steps: int = m.MOST_STEPS, *, is_opened: bool = False, is_patient: bool = False
+    ) -> None:
+        """Ask people in turn for an item's state, and store the first reply that has any of it."""
+        item, view = wanted.item, self._people.view
+        held, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
+        seconds = steps * (CONTENT_SECONDS if is_patient else _RECORD_SECONDS)
+        # A peer gives a passer-by's item only by the id of a version.
+        ways = [m.Through(item, steps, whole=True), *([None] if is_opened and not held else [])]
+        for connection, through in product(self._peers(wanted.people, copy) if steps else (), ways):
+            peer, is_asleep = connection.peer, self._env.monotonic() < self._asleep_until.get(connection, 0.0)
+            if is_asleep or not (reply := await self._request(connection, wanted.version, through, seconds)):
+                continue
+            records = await asyncio.to_thread(valid_records, reply.blocks)
+            records = [record for record in records if record.author not in view.blocked]
+            named = (record for record in records if record.id == wanted.version and record.is_item)
+            known, is_trusted = held.record if held else next(named, None), peer.author in view.neighbours
+            confirmed, is_whole = self._env.now() - reply.age_ms, is_trusted and reply.whole
+            source = Source(peer.author, peer.device, confirmed, is_trusted, is_whole, is_opened)
+            # A link may name a later version.
+            meant = known.item_id if known else item
+            if kept := belonging(records, meant, known, source):
+                await self._store(meant, kept, source)
+                return
+
+    async def _request(
+        self, connection: Connection, version: Cid, through: m.Through | None, seconds: float
+    ) -> m.Records | None:
+        places = self._places.setdefault(connection, [asyncio.Semaphore(_AT_ONCE) for _ in range(2)])
+        fetch = m.Fetch((version,), devices=True, through=through)
+        try:
+            async with asyncio.timeout(seconds), places[bool(through and through.content)]:
+                parts = [part async for part in fetch_records(connection, fetch, timeout_s=seconds)]
+        except (ConnectionClosed, TimeoutError):
+            self._asleep_until[connection] = self._env.monotonic() + _ASLEEP_SECONDS
+            return None
+        blocks = dict.fromkeys(block for part in parts for block in part.blocks)
+        return replace(parts[0], blocks=tuple(blocks)) if parts else None
+
+    def _peers(self, people: Sequence[AuthorId], copy: Copy | None = None) -> list[Connection]:
+        """List the connections to some people in their order, the device that gave a copy first."""
+        found = [link for link in self._network.connections.values() if link.peer.author in people]
+        found.sort(
+            key=lambda link: (people.index(link.peer.author), link.peer.device != (copy and copy.device))
+        )
+        return found[:_MOST_ASKED]
 
     def _next_peer(self, record: Record, copy: Copy | None, asker: AuthorId | None) -> Connection | None:
         """Choose the author, or else the supplier, or else the nearest friend who syncs the author."""
@@ -230,20 +298,11 @@ class Copies:
             default=None,
         )
 
-    async def _store(self, records: Sequence[Record], asked: Record, source: Source) -> None:
-        view, now = self._people.view, self._env.now()
-
-        def look(db: sqlite3.Connection) -> tuple[list[Record], bool]:
-            copy, confirms = (
-                copy_of(db, asked.item_id),
-                asked.author not in view.neighbours and asked in records,
-            )
-            is_noted = copy and copy.device == source.device and copy.confirmed > source.confirmed - _EXACT_MS
-            return [one for one in records if travelling(db, one.id) is None], confirms and not is_noted
-
-        new, is_confirmed = await self._env.store.read(look)
-        if new or is_confirmed:
-            await self._env.store.write(lambda db: store_copies(db, records, source, view, now))
-            self._has_copies = True
-        if any(not one.is_item and not one.item for one in new):
-            await self._people.refresh()
+    async def _store(self, item: Cid, records: Sequence[Record], source: Source) -> None:
+        store, view, now = self._env.store, self._people.view, self._env.now()
+        if await store.read(lambda db: is_news(db, item, records, source, view)):
+            about_people = [record.id for record in records if not record.is_item and not record.item]
+            are_held = await store.read(lambda db: all(travelling(db, cid) for cid in about_people))
+            await store.write(lambda db: store_copies(db, item, records, source, view, now))
+            if not are_held:
+                await self._people.refresh()

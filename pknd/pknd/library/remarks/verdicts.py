@@ -29,6 +29,7 @@ from pknd.storage.store.records.lookup import (
 from pknd.storage.store.records.places import folder_moves
 from pknd.storage.store.records.remarks import current_remark, name_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.supplied import copy_of
 from pknd.storage.store.records.version_list import VersionIds
 
 YEAR_MS = 365 * 24 * 3600 * 1000
@@ -47,6 +48,7 @@ def verdicts_on(
         return ()
     # Only verdicts on the displayed versions count.
     origins = origins_of(db, shown or _read_as_one(db, held))
+    copy = copy_of(db, item)
     newest: dict[AuthorId, Verdict] = {}
     for one in sorted(
         map(held_of_row, rows), key=lambda one: (_time(db, one), one.record.time), reverse=True
@@ -64,7 +66,9 @@ def verdicts_on(
         elif not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
             and origins_of(db, body.base) == origins
-            and (author in view.neighbours or record.audience in view.circles)
+            and (
+                author in view.neighbours or record.audience in view.circles or (copy and copy.covers(record))
+            )
         ):
             continue
         newest[author] = Verdict(

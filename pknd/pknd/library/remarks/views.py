@@ -36,6 +36,7 @@ from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.supplied import copy_of
 
 
 def comments_of(
@@ -65,6 +66,8 @@ def comments_of(
     answered = {cid for cid in subjects if cid not in versions}
     if not answered <= names.keys():
         answered -= dropped_versions(db, comments[0].record.item_id)
+    copy = copy_of(db, comments[0].record.item_id)
+    through = view.called(copy.supplier) if copy and copy.supplier in view.neighbours else None
     shown = []
     for (author, name), record in newest.items():
         if not isinstance(record.body, model.Comment):
@@ -90,6 +93,7 @@ def comments_of(
             quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
             onward=record.body.onward,
+            through=through if copy and copy.covers(record) else None,
         )
         shown.append(comment)
     return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))

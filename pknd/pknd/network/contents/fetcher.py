@@ -34,7 +34,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import Held, get_row, is_in_row
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.rows import parts
 
 BACKGROUND_BYTES = 64 * 1024
@@ -252,7 +252,8 @@ class Fetcher:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
         if held.record.author not in self._people.view.known:
-            copy = await self._env.store.read(lambda db: copy_of(db, held.record.item_id))
+            item = held.record.item_id
+            copy = await self._env.store.read(lambda db: None if is_shared(db, item) else copy_of(db, item))
             download.only_from = (copy.supplier, held.record.author) if copy else ()
         try:
             # A connected author is the quicker way. Any other may be asleep for days.

@@ -29,7 +29,7 @@ from pknd.storage.store.contents.originals import (
     own_file_row,
 )
 from pknd.storage.store.contents.own_pieces import Piece, length_of, packed, read_content, unpacked
-from pknd.storage.store.records.lookup import COPIES, VISIBLE
+from pknd.storage.store.records.lookup import ITS_COPY, SHARES, VISIBLE
 from pknd.storage.store.rows import insert_rows, select_found
 
 IN_ROW_BYTES = 64 * 1024
@@ -286,8 +286,8 @@ def read_own_file(
 COPY_SCOPE = b"\x01"
 """Stands for the scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
 _SCOPE = (
-    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {COPIES}"  # noqa: S608
-    " AND (supplied.item, supplied.author, x'') = (record.item, record.author, record.scope)), record.scope)"
+    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {ITS_COPY}"  # noqa: S608
+    f" AND record.scope = x'' AND NOT EXISTS ({SHARES} AND +share.scope = x'')), record.scope)"
 )
 """SQL for a record's scope. A lapsed copy gets one that no peer has."""
 

@@ -46,11 +46,18 @@ IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
 COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
 """SQL for the items that came through a go-between. Trust in the author ends that state."""
-_SHARED = (
-    "EXISTS (SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
-    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')})"
+SHARES = (
+    "SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
+    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}"
 )
-_ITS_COPY = f"SELECT 1 FROM {COPIES} AND supplied.item = record.item AND supplied.author = record.author"  # noqa: S608
+"""SQL for known people's shares of a record's item."""
+_SHARED = f"EXISTS ({SHARES})"
+ITS_COPY = (
+    f"{COPIES} AND supplied.item = record.item"
+    " AND (supplied.author = record.author OR instr(supplied.records, record.id))"
+)
+"""SQL for the copy that a record belongs to."""
+_ITS_COPY = f"SELECT 1 FROM {ITS_COPY}"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 _IS_NO_NEW_ITEM = (

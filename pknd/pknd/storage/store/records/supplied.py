@@ -7,9 +7,11 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Record
 from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COPIES, versions
+from pknd.storage.store.records.lookup import COLUMNS, COPIES, SHARES, Held, held_of_row, versions
 from pknd.storage.store.records.removal import drop_payload, remove_records
+from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER_SQL
 
 CONFIRMED_MS = 30 * 86_400_000
@@ -26,6 +28,14 @@ class Copy(NamedTuple):
     confirmed: int
     opened: bool
     lapsed: bool = False
+    records: bytes = b""
+    """The ids of the versions and comments that a neighbour gave, one after another."""
+
+    def covers(self, record: Record) -> bool:
+        return record.author == self.author or self.lists(record.id)
+
+    def lists(self, cid: bytes) -> bool:
+        return cid in self.records
 
 
 _SELECT = f"SELECT {', '.join(Copy._fields)} FROM {COPIES}"  # noqa: S608
@@ -42,37 +52,65 @@ def all_copies(db: sqlite3.Connection) -> list[Copy]:
 
 
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
-    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?)", copy)
+    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?)", copy)
     if not copy.opened:
         db.execute(
             "DELETE FROM arrival WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (copy.item,)
         )
 
 
+def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
+    db.execute("UPDATE supplied SET opened = 1 WHERE item = ?", (item,))
+
+
+def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> bool:
+    query = SHARES.replace("record.item", "?") + (" AND +share.scope = x''" if in_public else "")
+    return db.execute(query, (item,)).fetchone() is not None
+
+
+def supplied_records(db: sqlite3.Connection, item: Cid) -> list[Held]:
+    query = f"SELECT {COLUMNS} FROM supplied CROSS JOIN record USING (item) WHERE item = ?"  # noqa: S608
+    return [held_of_row(row) for row in db.execute(f"{query} AND instr(records, id)", (item,))]
+
+
 def remove_copy(db: sqlite3.Connection, item: Cid, known: Collection[AuthorId]) -> None:
-    remove_records(db, [one.rowid for one in versions(db, item) if one.record.author not in known])
+    found = versions(db, item) + supplied_records(db, item)
+    remove_records(db, [held.rowid for held in found if held.record.author not in known and not held.scope])
 
 
 def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: int, room: int) -> None:
     """Delete the copies that are no longer confirmed, and carried contents beyond `room` bytes.
 
     A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
+    A shared one does not expire.
     """
-    due = [one for one in all_copies(db) if one.confirmed <= now - CONFIRMED_MS]
-    kept = {one.item for one in all_copies(db) if due and (one.author in known or _is_used(db, one.item))}
+    due = [
+        one for one in all_copies(db) if one.confirmed <= now - CONFIRMED_MS and not is_shared(db, one.item)
+    ]
+    kept = {
+        one.item
+        for one in all_copies(db)
+        if due and (one.author in known or _is_used(db, one.item) or is_shared(db, one.item))
+    }
     kept |= {linked for item in kept for held in versions(db, item) for linked in linked_ids(db, held.record)}
     for copy in due:
         if copy.item in kept:
             put_copy(db, copy._replace(lapsed=True))
         else:
             remove_copy(db, copy.item, known)
-    db.execute(
-        "DELETE FROM supplied WHERE author IN (SELECT author FROM near)"
+    for (item,) in db.execute(
+        "SELECT item FROM supplied WHERE author IN (SELECT author FROM near)"
         " OR NOT EXISTS (SELECT 1 FROM record WHERE record.item = supplied.item AND head)"
-    )
+    ).fetchall():
+        # No retraction would reach these comments any more.
+        comments = (held for held in supplied_records(db, item) if not held.record.is_item)
+        remove_records(db, [held.rowid for held in comments if held.record.author not in known])
+        db.execute("DELETE FROM supplied WHERE item = ?", (item,))
+        refresh_item(db, item)
     for row, size in db.execute(
         "SELECT record, size FROM supplied CROSS JOIN record USING (item)"
-        " CROSS JOIN payload ON record = record.rowid WHERE NOT opened AND record.author = supplied.author"
+        " CROSS JOIN payload ON record = record.rowid WHERE NOT opened"
+        " AND (record.author = supplied.author OR instr(records, id))"
         " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid) ORDER BY received DESC"
     ).fetchall():
         if (room := room - size) < 0:

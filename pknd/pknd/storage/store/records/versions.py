@@ -51,6 +51,11 @@ from pknd.storage.store.sources.web_pages import reindex_web_pages
 PUBLIC_SCOPE = b""
 STATE_KINDS = f"{ITEM_KIND_LIST}, 'drop', 'place'"
 """SQL for the kinds of records that make an item's state."""
+_SUPPLIED_WRITER = (
+    "SELECT 1 FROM supplied CROSS JOIN record USING (item) WHERE item = ? AND +record.author = ?"  # noqa: S608
+    f" AND kind IN ({ITEM_KIND_LIST}) AND instr(records, id)"
+)
+"""SQL for a writer whose version of a copy counts at the neighbour who supplied it."""
 _VERSIONS_PER_STEP = 16
 """Computing a state from so many versions costs as much as advancing it by one."""
 _FEWEST_TOGETHER = 4
@@ -214,6 +219,7 @@ def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()
         return (
             author in near
             or db.execute("SELECT 1 FROM near WHERE author = ?", (author,)).fetchone() is not None
+            or db.execute(_SUPPLIED_WRITER, (item, author)).fetchone() is not None
         )
 
     user = None if me is None else AuthorId(me)

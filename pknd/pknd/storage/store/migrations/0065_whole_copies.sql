@@ -1,0 +1,2 @@
+-- The ids of the versions and comments that a neighbour gave for a copy, one after another.
+ALTER TABLE supplied ADD COLUMN records BLOB NOT NULL DEFAULT x'';

@@ -1,0 +1,216 @@
+"""A far copy is an item's public state, whether a search, a share or a link led to it."""
+
+# ruff: noqa: F811
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.records.ids import parse_cid
+from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.page import browser_of
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+PAGE = "# Autoclave\n\nFill it.\n\nClose it.\n\nHeat it.\n"
+
+
+def do(person, *words, text=None):
+    reply = person.pkn(*words, text=text)
+    settle()
+    return reply.get("id")
+
+
+def comments(reader, item):
+    return [comment["text"] for comment in reader.pkn("show", item)["comments"]]
+
+
+def in_browser(reader, address):
+    async def read():
+        async with browser_of(reader.inside.daemon) as browser:
+            return (await browser.get(address))[1]
+
+    return Background.current().run(read())
+
+
+def pass_a_month(people):
+    for person in people:
+        person.inside.offset += MONTH_MS
+    Background.current().run(people[0].inside.daemon.network.maintain())
+
+
+def test_an_authors_marks_and_comments_come_change_and_leave(chain):
+    anna, carla, bea, dora = chain
+    item = publish(dora)
+    remark = do(dora, "comment", item, "Wear mittens.")
+    do(dora, "edit", item, "--append", "Rinse.")
+    do(bea, "comment", item, "A reader's aside.")
+    mark = do(dora, "comment", item, "--out-of-date", "The gasket cracks.")
+    assert [verdict["note"] for verdict in opened(anna)["verdicts"]] == ["The gasket cracks."]
+    for shown in anna.run("show", item).stdout, in_browser(anna, f"/items/{item}"):
+        assert "gasket cracks" in shown and "mittens" in shown and "aside" not in shown
+    assert "mittens" not in carla.run("news").stdout + carla.run("query", "mittens", "--local").stdout
+    do(dora, "edit", remark, "-", text="Wear gloves.")
+    do(dora, "retract", mark, "--yes")
+    assert comments(anna, item) == ["Wear gloves."] and not anna.pkn("show", item)["verdicts"]
+    settle(60)
+    assert not any(person.files_with(word) for person in (anna, carla) for word in (b"mittens", b"gasket"))
+    carla.stop()
+    pass_a_month(chain)
+    assert not anna.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
+
+
+def test_a_question_comes_with_its_answers_which_no_stranger_gets(chain):
+    anna, _, bea, dora = chain
+    question = do(dora, "ask", "Why does the autoclave leak?", "--to", "public")
+    note = publish(bea, "# Gaskets\n\nGrease them.\n")
+    answer = do(bea, "answer", question, "See [[Gaskets]].")
+    do(dora, "comment", answer, "--solved")
+    assert [verdict["answer"] for verdict in opened(anna)["verdicts"]] == [answer]
+    assert f'href="/items/{note}"' in in_browser(anna, f"/items/{question}")
+    dora.connect(anna)
+    connection = dora.inside.daemon.network.channel.connections[anna.inside.env.keys.device]
+    assert (
+        not Background.current().run(connection.request(m.Fetch((parse_cid(answer),)), timeout_s=30)).blocks
+    )
+    do(dora, "retract", question, "--yes")
+    assert anna.run("show", question).returncode == 1
+    assert not anna.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
+
+
+def test_a_warning_is_not_crowded_out(chain):
+    anna, _, bea, _ = chain
+    item = publish(bea)
+    bea.pkn("comment", item, "--out-of-date", "Stop.")
+    for number in range(10):
+        bea.pkn("comment", item, f"{number} " + "word " * 1500)
+    settle()
+    assert opened(anna)["verdicts"] and [text[0] for text in comments(anna, item)] == list("O23456789")
+
+
+@pytest.mark.parametrize("edits", [0, 20])
+def test_a_page_follows_its_author_after_a_friends_edit(chain, edits):
+    anna, carla, bea, _ = chain
+    item = publish(bea, PAGE, "--kind", "page")
+    for number in range(edits):
+        bea.pkn("edit", item, "--append", f"Step {number}.")
+    settle()
+    if not edits:
+        opened(anna)
+    for writer, line in (carla, "Wait."), (bea, "Vent."), (carla, "Dry."):
+        do(writer, "edit", item, "--append", line)
+        page = anna.pkn("show", item)
+        assert line in page["text"] and len(page["heads"]) == 1
+    do(bea, "comment", item, "--out-of-date", "Sold.")
+    assert anna.pkn("show", item)["verdicts"]
+    do(bea, "retract", item, "--yes")
+    assert anna.run("show", item).returncode == 1 and listed(anna) == []
+
+
+def test_a_readers_own_edit_merges_with_the_authors(chain):
+    anna, _, bea, _ = chain
+    item = publish(bea, PAGE, "--kind", "page")
+    opened(anna)
+    do(anna, "edit", item, "-", text=PAGE.replace("Fill", "Load"))
+    do(bea, "edit", item, "-", text=PAGE.replace("Heat", "Start"))
+    assert anna.pkn("show", item)["text"] == PAGE.replace("Fill", "Load").replace("Heat", "Start")
+
+
+def test_two_heads_merge_and_erased_versions_leave(chain):
+    anna, carla, bea, dora = chain
+    item = publish(dora, PAGE + "\nCode xyzzy.\n", "--kind", "page")
+    dora.stop()
+    do(bea, "edit", item, "-", text=PAGE.replace("Fill", "Load"))
+    bea.stop()
+    dora.start().pkn("edit", item, "-", text=PAGE.replace("Close", "Lock"))
+    bea.start().connect(dora)
+    bea.connect(carla)
+    settle()
+    page = opened(anna)
+    assert len(page["heads"]) == 2 and page["text"] == PAGE.replace("Fill", "Load").replace("Close", "Lock")
+    assert anna.files_with(b"xyzzy")
+    do(dora, "edit", item, "--append", "Done.")
+    do(dora, "history", item, "--drop-old", "--yes")
+    assert anna.pkn("show", item)["text"] == bea.pkn("show", item)["text"]
+    settle(60)
+    assert not anna.files_with(b"xyzzy") and not carla.files_with(b"xyzzy")
+
+
+def test_watching_opens_a_result_and_a_download_updates_it(chain, tmp_path):
+    anna, _, bea, _ = chain
+    item = publish(bea)
+    anna.query("autoclave", "--timeout", "30")
+    anna.pkn("watch", "--page", item)
+    assert "vinegar" in anna.pkn("show", item)["text"]
+    do(bea, "edit", item, "--to", "private", "--yes")
+    assert anna.run("get", item, "-o", str(tmp_path / "got")).returncode == 1
+
+
+@pytest.mark.parametrize("is_passer_by", [False, True])
+def test_a_shared_item_arrives_unasked_and_stays(chain, is_passer_by):
+    anna, carla, _, dora = chain
+    item = publish(dora)
+    if is_passer_by:
+        dora.connect(carla)
+        settle()
+        carla.pkn("show", item)
+    else:
+        opened(carla)
+    share = do(carla, "share", item)
+    assert listed(anna) == ["Autoclave"] and "vinegar" in anna.pkn("show", item)["text"]
+    if not is_passer_by:
+        do(dora, "comment", item, "--out-of-date", "Stop.")
+        assert anna.pkn("show", item)["verdicts"]
+    pass_a_month(chain)
+    assert anna.query("autoclave", "--local")[0]["unconfirmed_since"] is None
+    do(carla, "retract", share, "--yes")
+    pass_a_month(chain)
+    assert listed(anna) == []
+
+
+def test_links_in_a_friends_texts_open_through_her(chain):
+    anna, carla, bea, _ = chain
+    kettle, oven, mixer, fridge, unlinked = (
+        publish(bea, f"# {word}\n\nClean it.\n") for word in ("Kettle", "Oven", "Mixer", "Fridge", "Sink")
+    )
+    sealed = bea.publish("# Safe\n\nCode xyzzy.\n", "--to", "trusted")
+    settle()
+    note = carla.publish(f"# Kitchen\n\n[[Kettle]], [this](pkn:{oven}), [that](pkn:{sealed})\n")
+    do(carla, "comment", note, f"Also pkn:{mixer} and pkn:{fridge}")
+    assert [anna.pkn("show", item)["through"] for item in (oven, mixer)] == ["Carla"] * 2
+    assert anna.pkn("show", note)["targets"]["[[Kettle]]"] == kettle
+    assert set(listed(anna)) == {"Kitchen", "Oven", "Mixer"}
+    assert all("Clean it" in anna.pkn("show", item[7:17])["text"] for item in (kettle, fridge))
+    assert all("nothing matches" in anna.run("show", item).stderr for item in (sealed, unlinked))
+    assert not anna.files_with(b"xyzzy")
+
+
+@pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+@pytest.mark.needs("release")
+def test_the_last_release_may_stand_in_any_place(tmp_path, old):
+    anna, carla, bea = people = [
+        ReleasedNode(name, tmp_path, "0.6.0") if name == old else InsideNode(name, tmp_path)
+        for name in ("Anna", "Carla", "Bea")
+    ]
+    with running(*people):
+        link(*people)
+        shared, linked = (
+            bea.publish(f"# {word}\n\nClean it.\n", "--to", "public") for word in ("Oven", "Sink")
+        )
+        item = bea.publish(PAGE, "--to", "public", "--kind", "page")
+        wait_for("the notes", lambda: len(listed(carla)) == 3)
+        carla.publish(f"# Kitchen\n\npkn:{linked}\n")
+        carla.pkn("share", shared)
+        wait_for("the share", lambda: set(listed(anna)) == {"Kitchen", "Oven"})
+        assert "Heat" in opened(anna)["text"]
+        bea.pkn("edit", item, "--append", "Vent.")
+        bea.pkn("comment", item, "--out-of-date", "Sold.")
+        wait_for("the edit", lambda: "Vent" in anna.run("show", item).stdout)
+        if old != "Anna":
+            wait_for("the link", lambda: "Clean it" in anna.run("show", linked).stdout)
+        if old == "Bea":
+            wait_for("the mark", lambda: "Sold" in anna.run("show", item).stdout)
+        bea.pkn("retract", item, "--yes")
+        wait_for("the end", lambda: "deleted by its author" in anna.run("show", item).stderr)
