@@ -35,6 +35,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
+from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.premises import goes_on, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
@@ -192,7 +193,8 @@ class Referrals:
                 if not (
                     version in copied or written.of(version).exists(db) or DELETED_ANSWER.of(name).exists(db)
                 ):
-                    text = self._name(person) + ANSWERS + clipped(words, ANSWER_BYTES)
+                    linked = with_public_ids(db, referral, words, person, view.me)
+                    text = self._name(person) + ANSWERS + clipped(linked, ANSWER_BYTES)
                     base = tuple(dict.fromkeys((name, version)))
                     copy = Comment(question.record.id, text, base=base, mark=PASSED_ON)
                     yield UnsignedRecord(

@@ -214,3 +214,19 @@ def test_the_last_release_may_stand_in_any_place(tmp_path, old):
             wait_for("the mark", lambda: "Sold" in anna.run("show", item).stdout)
         bea.pkn("retract", item, "--yes")
         wait_for("the end", lambda: "deleted by its author" in anna.run("show", item).stderr)
+
+
+def test_titles_in_answers_lead_to_public_notes_alone(chain):
+    anna, carla, bea, _ = chain
+    kettle, oven = (publish(bea, f"# {word}\n\nClean it.\n") for word in ("Kettle", "Oven"))
+    bea.publish("# Safe\n\nLock it.\n", "--to", "trusted")
+    question = do(anna, "ask", "How do I clean things?", "--onward")
+    do(carla, "answer", question, "[[Oven|This]], not `[[Oven]]` or [[Safe]].")
+    referral = do(carla, "share", question, "--to", "Bea", "--onward")
+    do(bea, "answer", referral, "[[Kettle]] and [[Safe]].", "--onward")
+    assert comments(anna, question) == [
+        f"[This](pkn:{oven}), not `[[Oven]]` or [[Safe]].",
+        f"Bea answers: [Kettle](pkn:{kettle}) and [[Safe]].",
+    ]
+    assert f'href="/items/{kettle}"' in in_browser(anna, f"/items/{question}")
+    assert "Clean it" in in_browser(anna, f"/items/{kettle}")

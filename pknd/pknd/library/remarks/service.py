@@ -36,6 +36,7 @@ from pknd.library.links.mentions import (
     comment_mentions,
     without_petnames,
 )
+from pknd.library.links.public_ids import with_public_ids
 from pknd.library.links.targets import named_item
 from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
@@ -342,6 +343,10 @@ class Remarks:
         if readers is None:
             view = self._people.view
             readers = await self._env.store.read(lambda db: audience_of_remark(db, held, view))
+        if isinstance(body, Comment) and readers != PRIVATE and "[[" in body.text:
+            me = self._people.view.me
+            link = partial(with_public_ids, about=held.record, text=body.text, writer=me, signer=me)
+            body = replace(body, text=await self._env.store.read(link))
         hidden: Sequence[Insertion] = ()
         if isinstance(body, Comment | Share) and readers != PRIVATE:
             data, hidden = split((body.text if isinstance(body, Comment) else body.note).encode(), MARKDOWN)

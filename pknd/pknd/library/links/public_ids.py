@@ -1,0 +1,36 @@
+"""Links by title to other people's public items, in comments. A reader who lacks one needs its id."""
+
+from __future__ import annotations
+
+import sqlite3
+from urllib.parse import quote
+
+from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.referrals import ANSWER_BYTES
+from pknd.formats.capture.syntax.links import LinkForm, found_links
+from pknd.library.links.tables import comment_targets
+from pknd.library.links.titles import name_in_link
+from pknd.storage.store.records.states import state_of
+
+
+def with_public_ids(
+    db: sqlite3.Connection, about: Record, text: str, writer: AuthorId, signer: AuthorId
+) -> str:
+    """Turn `[[Title]]` into `[Title](pkn:ID)` while the text fits. Readers have the signer's own items."""
+    targets, _ = comment_targets(db, about, writer, text)
+    for link in reversed(found_links(text)):
+        if (
+            link.form is not LinkForm.WIKI
+            or link.target not in targets
+            or not text.startswith("]]", link.end)
+        ):
+            continue
+        state, (name, _, label) = state_of(db, targets[link.target]), link.target[2:-2].partition("|")
+        heading = name.removeprefix(name_in_link(link.target)).partition("#")[2]
+        address = f"pkn:{cid_text(state.item)}" + (f"#{quote(heading)}" if heading else "")
+        changed = f"{text[: link.at]}[{label or name}]({address}){text[link.end + 2 :]}"
+        is_foreign = state.heads and state.audience is None and state.owner != signer
+        if is_foreign and len(changed.encode()) <= ANSWER_BYTES:
+            text = changed
+    return text
