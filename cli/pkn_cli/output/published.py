@@ -20,7 +20,8 @@ _LEAST_TITLE = 16
 def print_published(app: App, item: Published) -> None:
     """Print reference and title, kind and size, and who may read it."""
     if item.kind == "comment" and not item.size:
-        _print(app, item, item_ref(item.id), ["change sent to the author"])
+        outcome = "suggested change, public" if item.audience == "public" else "change sent to the author"
+        _print(app, item, item_ref(item.id), [outcome])
         return
     parts = [harmless(item.kind), *([size(item.size)] if item.size else []), _readers(item)]
     # The item's own reference: that of a version changes with each edit.

@@ -230,3 +230,16 @@ def test_titles_in_answers_lead_to_public_notes_alone(chain):
     ]
     assert f'href="/items/{kettle}"' in in_browser(anna, f"/items/{question}")
     assert "Clean it" in in_browser(anna, f"/items/{kettle}")
+
+
+def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
+    anna, _, bea, _ = chain
+    item = publish(bea)
+    opened(anna)
+    assert "may never get it" in in_browser(anna, f"/items/{item}/suggest")
+    said = anna.run("edit", item, "-", "--suggest", text="# Autoclave\n\nUse soda.\n")
+    assert "sent" not in said.stdout and "Bea may never get it" in said.stderr
+    assert "may never get it" in in_browser(anna, f"/items/{item}")
+    anna.trust(bea)
+    said = anna.run("edit", item, "-", "--suggest", text="# Autoclave\n\nUse acid.\n")
+    assert "sent" not in said.stdout and "Bea gets it only if" in said.stderr

@@ -104,6 +104,13 @@ async def suggest(
         if request.suggest
         else f"your edit shows once the computer of {name} has taken it in"
     )
+    if readers == PUBLIC and not view.circles_with(state.begun_by):
+        # Public records go only to people who want their author's, and nobody tells whom they trust.
+        waits = (
+            f"your suggestion is public; {name} gets it only if you are in their network of trust"
+            if state.begun_by in view.neighbours
+            else f"your suggestion is public: your friends see it, but {name} may never get it"
+        )
     return Published(
         cid_text(record.id),
         record.kind,
