@@ -7,6 +7,7 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import parse_cid
+from pknd.storage.store.changes import Topic
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
@@ -243,3 +244,14 @@ def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
     anna.trust(bea)
     said = anna.run("edit", item, "-", "--suggest", text="# Autoclave\n\nUse acid.\n")
     assert "sent" not in said.stdout and "Bea gets it only if" in said.stderr
+
+
+def test_a_far_edit_starts_no_erasure(chain):
+    anna, _, bea, _ = chain
+    item, changes = publish(bea), anna.inside.env.store.changes
+    opened(anna)
+    before = changes.count(Topic.ERASURES)
+    for line in "Rinse.", "Dry.":
+        do(bea, "edit", item, "--append", line)
+        assert line in anna.pkn("show", item)["text"]
+    assert changes.count(Topic.ERASURES) == before

@@ -218,7 +218,10 @@ def _store_copy(
     gone = [held for held in absent if held.record.author not in view.known and len(stored) > len(before)]
     if source.is_whole:
         gone += [held for held in _supplied(db, item, view) if held.record.id not in given]
-    _erase(db, gone)
+    # Erasure reads the whole database and renews the backups, which is too much for each edit.
+    edited = {held.rowid for held in absent if held.head and len(stored) > len(before)}
+    remove_records(db, [held.rowid for held in gone if held.rowid in edited])
+    _erase(db, [held for held in gone if held.rowid not in edited])
     kept = [] if source.is_whole else [held.record for held in supplied_records(db, item)]
     ids = _far_ids([*state, *kept] if source.is_trusted or vouched else kept, view)
     latest = max(source.confirmed, min(now, copy.confirmed) if copy else 0)
