@@ -7,6 +7,7 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import parse_cid
+from pknd.library.copies import service
 from pknd.storage.store.changes import Topic
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.harness import running, wait_for
@@ -34,6 +35,19 @@ def in_browser(reader, address):
             return (await browser.get(address))[1]
 
     return Background.current().run(read())
+
+
+@pytest.fixture
+def requests(monkeypatch):
+    """Note each request for a copy as the asked device and the id."""
+    noted, fetch_records = [], service.fetch_records
+
+    def noting(connection, fetch, **options):
+        noted.append((connection.peer.device, fetch.ids[0]))
+        return fetch_records(connection, fetch, **options)
+
+    monkeypatch.setattr(service, "fetch_records", noting)
+    return noted
 
 
 def pass_a_month(people):
@@ -255,3 +269,11 @@ def test_a_far_edit_starts_no_erasure(chain):
         do(bea, "edit", item, "--append", line)
         assert line in anna.pkn("show", item)["text"]
     assert changes.count(Topic.ERASURES) == before
+
+
+def test_a_link_to_a_deleted_note_asks_nobody(chain, requests):
+    anna, carla, _, _ = chain
+    oven = carla.publish("# Oven\n\nClean it.\n")
+    note = carla.publish(f"# Kitchen\n\npkn:{oven}\n")
+    do(carla, "retract", oven, "--yes")
+    assert "Kitchen" in in_browser(anna, f"/items/{note}") and not requests

@@ -109,7 +109,7 @@ class Copies:
                 record = find_item(db, typed).record
             except DomainError as error:
                 is_id = error.code == ErrorCode.NO_SUCH_ITEM and low == high and is_record_cid(Cid(low))
-                return None, wanted_target(db, Cid(low), view) if is_id else None, []
+                return None, wanted_target(db, Cid(low), view) if is_id and not is_local else None, []
             # An update could delete the very version that a download names.
             item, is_version = record.item_id, record.item is not None and low <= record.id <= high
             is_due = is_read or hits or (is_download and not is_version)
@@ -123,6 +123,7 @@ class Copies:
             return
         if wanted:
             await self._bring(wanted, is_opened=True)
+        if wanted and is_read:
             *_, links = await self._env.store.read(find)
         links = [link for link in links if link.item not in self._asked_links and self._peers(link.people)]
         self._asked_links.update((link.item, True) for link in links[:_READING_LINKS])

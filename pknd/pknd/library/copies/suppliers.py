@@ -21,6 +21,7 @@ from pknd.storage.store.records.version_list import writers_of
 
 _ID = re.compile(rb"bafyrei[a-z2-7]{52}")
 _COMMENTS = "SELECT block FROM record WHERE kind = 'comment' AND shown AND instr(block, ?1)"
+_DELETED = "SELECT 1 FROM retracted WHERE item = ?"
 _MOST_TEXTS = 200
 """Texts that are read for their links, or shares for their items."""
 
@@ -87,7 +88,7 @@ def wanted_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Wa
     return [
         Wanted(cid, cid, _suppliers(db, [text], view))
         for cid, text in links.items()
-        if not (get(db, cid) or current_version(db, cid))
+        if not (get(db, cid) or current_version(db, cid) or db.execute(_DELETED, (cid,)).fetchone())
     ]
 
 
