@@ -195,8 +195,9 @@ class LibraryWing:
             await asyncio.to_thread(part.close)
 
     def _fetch_shared(self, taken: Taken, connection: Connection | None) -> None:
-        if connection is not None and any(record.kind == "share" for record in taken.cited):
-            self._network.late_writes.begin(self.copies.fetch_shared(connection.peer.author))
+        items = {record.item_id for record in taken.cited if record.kind == "share"}
+        if connection is not None and items:
+            self._network.late_writes.begin(self.copies.fetch_shared(connection.peer.author, items))
 
     async def _rename(self, config: Config) -> None:
         if config.name is not None:

@@ -277,3 +277,14 @@ def test_a_link_to_a_deleted_note_asks_nobody(chain, requests):
     note = carla.publish(f"# Kitchen\n\npkn:{oven}\n")
     do(carla, "retract", oven, "--yes")
     assert "Kitchen" in in_browser(anna, f"/items/{note}") and not requests
+
+
+def test_a_sealed_share_is_not_told_to_another_friend(chain, requests):
+    anna, carla, bea, dora = chain
+    item = publish(dora)
+    do(bea, "share", item, "--to", "trusted")
+    assert listed(carla) == ["Autoclave"]
+    do(dora, "retract", item, "--yes")
+    assert carla.run("show", item).returncode == 1
+    do(anna, "share", publish(carla, "# Oven\n\nClean it.\n"))
+    assert (anna.inside.env.keys.device, parse_cid(item)) not in requests

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -24,9 +24,9 @@ from pknd.base.errors import DomainError
 from pknd.library.copies.records import Source, belonging, is_news, store_copies, store_strangers
 from pknd.library.copies.suppliers import (
     Wanted,
+    missing_shares,
     wanted_from,
     wanted_links,
-    wanted_shares,
     wanted_target,
     wanted_update,
 )
@@ -155,12 +155,10 @@ class Copies:
             people = tuple(person for person in wanted.people if person != asker)
             await self._bring(wanted._replace(people=people), steps)
 
-    async def fetch_shared(self, sender: AuthorId) -> None:
-        """Ask the person who has sent a share for the shared items that are missing."""
+    async def fetch_shared(self, sender: AuthorId, items: Collection[Cid]) -> None:
+        """Ask the person who has sent shares of some items for those that are missing."""
         async with self._fetching_shares:
-            missing = await self._env.store.read(
-                lambda db: [share for share in wanted_shares(db) if not current_version(db, share.item)]
-            )
+            missing = await self._env.store.read(partial(missing_shares, sent=items))
             for share in missing[:_ROUND_COPIES]:
                 await self._bring(share._replace(people=(sender,)), is_opened=True, is_patient=True)
 

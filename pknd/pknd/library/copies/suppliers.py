@@ -1,10 +1,10 @@
-"""The people who may be asked for a far item. Each has named it, so a request shows them no new id."""
+"""The people who may be asked for a far item. Each has named it, or it was shared in public."""
 
 from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
@@ -59,6 +59,12 @@ def wanted_shares(db: sqlite3.Connection, condition: str = "1", *values: object)
         for (block,) in rows
         if isinstance((share := decoded(block)).body, Share)
     ]
+
+
+def missing_shares(db: sqlite3.Connection, sent: Collection[Cid]) -> list[Wanted]:
+    """List the missing items to ask a sender of shares for. Others' sealed shares must stay secret."""
+    shares = [share for share in wanted_shares(db) if share.item in sent] + wanted_shares(db, "+scope = x''")
+    return [share for share in dict.fromkeys(shares) if not current_version(db, share.item)]
 
 
 def wanted_from(db: sqlite3.Connection, people: set[AuthorId]) -> tuple[list[Wanted], list[Wanted]]:
