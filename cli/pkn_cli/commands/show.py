@@ -38,8 +38,8 @@ from pkn_protocol.file_formats import document_format
 _DEFAULT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
 _LOST = "original-changed"
-# HTML source is not shown.
 _WHOLE_ID = re.compile("[a-z2-7]{52}")
+# HTML source is not shown.
 _HTML = "text/html"
 _NO_CIRCLES = ("public", "trusted", "private")
 
