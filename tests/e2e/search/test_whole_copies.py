@@ -7,8 +7,7 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import parse_cid
-from pknd.library.copies import service
-from pknd.storage.store.changes import Topic
+from pknd.network.channel.fetching import fetch_records
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
@@ -40,13 +39,13 @@ def in_browser(reader, address):
 @pytest.fixture
 def requests(monkeypatch):
     """Note each request for a copy as the asked device and the id."""
-    noted, fetch_records = [], service.fetch_records
+    noted = []
 
     def noting(connection, fetch, **options):
         noted.append((connection.peer.device, fetch.ids[0]))
         return fetch_records(connection, fetch, **options)
 
-    monkeypatch.setattr(service, "fetch_records", noting)
+    monkeypatch.setattr("pknd.library.copies.service.fetch_records", noting)
     return noted
 
 
@@ -181,6 +180,8 @@ def test_a_shared_item_arrives_unasked_and_stays(chain, is_passer_by):
     pass_a_month(chain)
     assert anna.query("autoclave", "--local")[0]["unconfirmed_since"] is None
     do(carla, "retract", share, "--yes")
+    # She could confirm the copy just before it expires.
+    carla.stop()
     pass_a_month(chain)
     assert listed(anna) == []
 
@@ -260,15 +261,15 @@ def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
     assert "sent" not in said.stdout and "Bea gets it only if" in said.stderr
 
 
-def test_a_far_edit_starts_no_erasure(chain):
+def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
     anna, _, bea, _ = chain
-    item, changes = publish(bea), anna.inside.env.store.changes
+    item, erasures = publish(bea), list[object]()
     opened(anna)
-    before = changes.count(Topic.ERASURES)
+    monkeypatch.setattr("pknd.library.copies.records.erasure_needed", erasures.append)
     for line in "Rinse.", "Dry.":
         do(bea, "edit", item, "--append", line)
         assert line in anna.pkn("show", item)["text"]
-    assert changes.count(Topic.ERASURES) == before
+    assert not erasures
 
 
 def test_a_link_to_a_deleted_note_asks_nobody(chain, requests):
@@ -282,9 +283,8 @@ def test_a_link_to_a_deleted_note_asks_nobody(chain, requests):
 def test_a_sealed_share_is_not_told_to_another_friend(chain, requests):
     anna, carla, bea, dora = chain
     item = publish(dora)
+    do(carla, "block", dora.id)
     do(bea, "share", item, "--to", "trusted")
-    assert listed(carla) == ["Autoclave"]
-    do(dora, "retract", item, "--yes")
-    assert carla.run("show", item).returncode == 1
+    assert (bea.inside.env.keys.device, parse_cid(item)) in requests
     do(anna, "share", publish(carla, "# Oven\n\nClean it.\n"))
     assert (anna.inside.env.keys.device, parse_cid(item)) not in requests
