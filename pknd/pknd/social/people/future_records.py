@@ -38,7 +38,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, CORRECTION_MS, Held, get, held_of_row
 from pknd.storage.store.records.refusals import CORRECTED_KINDS
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
@@ -72,7 +72,7 @@ def replaced_rows(db: sqlite3.Connection, now: int) -> list[int]:
         " CROSS JOIN replaced ON old = record.id CROSS JOIN record AS copy ON copy.rowid = replaced.record"
         " WHERE record.time > ? AND copy.author = record.author AND copy.kind = record.kind"
         " AND copy.understood AND (copy.kind IN ('profile', 'vouch', 'recovery')"
-        f"  OR copy.kind IN {CORRECTED_KINDS} AND copy.time < record.time)",
+        f"  OR copy.kind IN {CORRECTED_KINDS} AND copy.time < record.time - {CORRECTION_MS})",
         (now + REFUSED_AHEAD_MS,),
     )
     return [rowid for (rowid,) in rows]

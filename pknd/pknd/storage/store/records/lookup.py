@@ -19,6 +19,8 @@ from pknd.storage.store.settings import OWNER_SQL
 
 MOST_OF_SHORT = 4
 """Most records returned for one author's short id. Collisions are deliberate."""
+CORRECTION_MS = REFUSED_AHEAD_MS // 2
+"""A copy that corrects a wrong clock is earlier by more than this. Ordinary skew must refuse no record."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 NO_FEED_ENTRY = (
     "NOT record.has_feed AND record.item NOT IN (SELECT item FROM feed_entry)"

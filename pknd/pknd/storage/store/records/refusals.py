@@ -13,6 +13,7 @@ from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.drops import drop_against
 from pknd.storage.store.records.floors import Floor, floor_of
+from pknd.storage.store.records.lookup import CORRECTION_MS
 from pknd.storage.store.records.removed_devices import is_complete, is_listed, removed_at
 from pknd.storage.store.records.retract import (
     doubt_other_owners,
@@ -129,7 +130,7 @@ def _is_corrected(db: sqlite3.Connection, record: Record) -> bool:
     row = db.execute(
         "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
         " WHERE old = ? AND author = ? AND kind = ? AND time < ? AND understood",
-        (record.id, record.author, record.kind, record.time),
+        (record.id, record.author, record.kind, record.time - CORRECTION_MS),
     )
     return row.fetchone() is not None
 

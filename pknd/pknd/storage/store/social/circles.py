@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import CORRECTION_MS, decoded
 from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE
 
 
@@ -102,7 +102,8 @@ def _read_rosters(db: sqlite3.Connection) -> _Rosters:
         # A copy with an earlier time corrects a roster that a fast clock dated.
         " WHERE NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS copy ON copy.rowid = replaced.record"
         "  WHERE old = record.id AND copy.author = record.author AND copy.kind = 'grant'"
-        "  AND copy.time < record.time)"
+        "  AND copy.time < record.time - ?)",
+        (CORRECTION_MS,),
     ).fetchall()
     ids = {cid for cid, _ in rows}
     earlier = max((one.opened for one in recent), key=lambda one: len(one.keys() & ids), default={})
