@@ -14,7 +14,7 @@ const MOST_GRAFTED = 256
 const MOST_WANTED = 16384
 const COUNT = 2 ** 40
 const TIME = 2 ** 48
-const MOST_BYTES = { a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024, fetch: 32768, records: 262144, answers: 262144 }
+const MOST_BYTES = { a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024, fetch: 32768, records: 262144, query: 65536, answers: 262144 }
 const bytes = hex => Uint8Array.from(Buffer.from(hex, 'hex'))
 const hex = data => Buffer.from(data).toString('hex')
 const sha256 = (...parts) => createHash('sha256').update(Buffer.concat(parts)).digest()
@@ -56,6 +56,14 @@ function floor (value) {
   return { type: 'wantentry', author: hex(binary(value[0], HASH)), floor: [integer(value[1], 0, TIME), hex(value[2].bytes)] }
 }
 
+function readHits ({ hits, details }) {
+  const found = list(hits, 200).map(([id, score, passage, marks, confirmed]) => ({ type: 'answerhit', id: hex(id.bytes), score, passage, marks, confirmed, detail: null }))
+  for (const { hit, relevance, page = null, seconds = null, corrected } of list(details, 200)) {
+    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3) }
+  }
+  return found
+}
+
 const readers = {
   a ({ d }) {
     const lists = []
@@ -86,22 +94,28 @@ const readers = {
     const blocks = list(b, 512).map(block => hex(binary(block, 1, 16384)))
     return { type: 'push', author: hex(binary(a, HASH)), blocks, hops: integer(h ?? 0, 0, 255) }
   },
-  w ({ n, b, a, f, d, m }) {
+  w ({ n, b, a, f, d, m, o }) {
     const hashes = data => data === undefined ? [] : cut(binary(data, 0, MOST_WANTED * HASH), HASH)
     const add = [...hashes(a).map(author => ({ type: 'wantentry', author, floor: null })), ...list(f, MOST_WANTED).map(floor)]
     must(add.length <= MOST_WANTED)
-    return { type: 'want', number: integer(n, 1, COUNT), base: integer(b ?? 0, 0, COUNT), add, drop: hashes(d), more: flag(m) }
+    return { type: 'want', number: integer(n, 1, COUNT), base: integer(b ?? 0, 0, COUNT), add, drop: hashes(d), more: flag(m), knows_others: flag(o) }
   },
   c ({ n, a, m, y, o }) {
     return { type: 'compare', number: integer(n, 1, COUNT), at: integer(a, 0, TIME), mine: integer(m, 0, COUNT), yours: integer(y, 0, COUNT), root: hex(binary(o, 16)) }
   },
-  fetch ({ ids, devices, shorts, through, item, content }) {
+  fetch ({ ids, devices, shorts, through, item, content, whole }) {
     must(through === undefined || (ids?.length === 1 && CID.asCID(item) !== null))
-    const way = through === undefined ? null : { type: 'through', item: hex(item.bytes), steps: integer(through, 1, 3), content: flag(content) }
+    const way = through === undefined ? null : { type: 'through', item: hex(item.bytes), steps: integer(through, 1, 3), content: flag(content), whole: flag(whole) }
     return { type: 'fetch', ids: list(ids, 256).map(id => hex(id.bytes)), devices: flag(devices), shorts: list(shorts, 256), through: way }
   },
-  records: x => ({ type: 'records', blocks: list(x.blocks, 512).map(hex), missing: list(x.missing, 256), more: flag(x.more), age_ms: integer(x.age ?? 0, 0, TIME), lacks: x.lacks ?? '' }),
-  answers: x => ({ type: 'answers', hits: list(x.hits, 200), asked: integer(x.asked, 0, 1024), more: flag(x.more), partial: flag(x.partial), cut: flag(x.cut) }),
+  records: x => ({ type: 'records', blocks: list(x.blocks, 512).map(hex), missing: list(x.missing, 256), more: flag(x.more), age_ms: integer(x.age ?? 0, 0, TIME), lacks: x.lacks ?? '', whole: flag(x.whole) }),
+  query: x => ({
+    ...{ type: 'ask', query_id: hex(binary(x.id, 16)), text: x.text, terms: list(x.terms, 512), phrases: list(x.phrases, 64), excluded: list(x.excluded, 512) },
+    ...{ documents: x.documents, mean_length: x.mean_length, limit: integer(x.limit, 1, 200), nodes: x.nodes, most_bytes: x.bytes, hops: x.hops, timeout_ms: x.timeout_ms },
+    ...{ tags: list(x.tags, 32), author: x.author ?? null, kind: x.kind ?? null, since: x.since ?? null, excluded_phrases: list(x.excluded_phrases, 64), seen: list(x.seen, 512) },
+    ...{ as_typed: flag(x.as_typed), dated_from: x.from ?? null, dated_until: x.until ?? null, public: flag(x.public) }
+  }),
+  answers: x => ({ type: 'answers', hits: readHits(x), asked: integer(x.asked, 0, 1024), more: flag(x.more), partial: flag(x.partial), cut: flag(x.cut) }),
   s: ({ n }) => ({ type: 'same', number: integer(n, 1, COUNT) })
 }
 
@@ -126,6 +140,13 @@ function writeParts (lists) {
   return joined(parts)
 }
 
+const present = fields => Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null && value !== false && value.length !== 0))
+
+function writeHits (hits) {
+  const details = hits.flatMap(({ detail }, hit) => detail ? [present({ ...detail, type: null, hit })] : [])
+  return { hits: hits.map(hit => [link(hit.id), hit.score, hit.passage, hit.marks, hit.confirmed]), ...present({ details }) }
+}
+
 const writers = {
   announce: x => ({ t: 'a', d: writeParts(x.lists) }),
   graft: x => ({ t: 'g', d: joined([byte(x.tree), x.author, ...x.shorts]) }),
@@ -141,13 +162,18 @@ const writers = {
       ...(plain.length && { a: joined(plain) }),
       ...(floors.length && { f: floors }),
       ...(x.drop.length && { d: joined(x.drop) }),
-      ...(x.more && { m: true })
+      ...present({ m: x.more, o: x.knows_others })
     }
   },
   compare: x => ({ t: 'c', n: x.number, a: x.at, m: x.mine, y: x.yours, o: bytes(x.root) }),
-  fetch: ({ ids, devices, through }) => ({ t: 'fetch', q: 1, ids: ids.map(link), devices, ...(through && { through: through.steps, item: link(through.item), content: through.content }) }),
-  records: x => ({ t: 'records', r: 1, blocks: x.blocks.map(bytes), missing: x.missing, more: x.more, ...(x.age_ms && { age: x.age_ms }), ...(x.lacks && { lacks: x.lacks }) }),
-  answers: x => ({ t: 'answers', r: 1, hits: x.hits, asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
+  fetch: ({ ids, devices, through }) => ({ t: 'fetch', q: 1, ids: ids.map(link), devices, ...(through && { through: through.steps, item: link(through.item), content: through.content, ...present({ whole: through.whole }) }) }),
+  records: x => ({ t: 'records', r: 1, blocks: x.blocks.map(bytes), missing: x.missing, more: x.more, ...(x.age_ms && { age: x.age_ms }), ...present({ lacks: x.lacks, whole: x.whole }) }),
+  ask: x => ({
+    ...{ t: 'query', q: 1, id: bytes(x.query_id), text: x.text, terms: x.terms, phrases: x.phrases, excluded: x.excluded, documents: x.documents, mean_length: x.mean_length },
+    ...{ limit: x.limit, nodes: x.nodes, bytes: x.most_bytes, hops: x.hops, timeout_ms: x.timeout_ms },
+    ...present({ as_typed: x.as_typed, from: x.dated_from, until: x.dated_until, public: x.public })
+  }),
+  answers: x => ({ t: 'answers', r: 1, ...writeHits(x.hits), asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
   same: x => ({ t: 's', n: x.number })
 }
 

@@ -54,7 +54,7 @@ def files() -> Json:
 
 def _enveloped(message: m.Message) -> m.Envelope:
     is_reply = isinstance(message, m.Records | m.Answers)
-    return m.Envelope(message, 1 if isinstance(message, m.Fetch) else None, 1 if is_reply else None)
+    return m.Envelope(message, 1 if isinstance(message, m.Fetch | m.Ask) else None, 1 if is_reply else None)
 
 
 def plain(value: object) -> Any:
