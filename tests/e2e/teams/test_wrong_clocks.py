@@ -427,4 +427,6 @@ def test_a_release_that_took_a_roster_from_the_future_is_asked_to_update(tmp_pat
         assert any("the older pkn of Bruno may ignore this change" in text for text in warnings)
         old.stop()
         stack.callback((bruno := Node("Bruno", tmp_path)).start().kill)
+        # Both have new ports since they last met.
+        bruno.connect(anna)
         wait_for("the removal", lambda: len(bruno.pkn("team", "show", CIRCLE)["members"]) == 1)
