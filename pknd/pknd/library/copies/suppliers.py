@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Share
 from pknd.library.copies.records import is_synced
-from pknd.library.links.targets import named_item
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded, get
@@ -19,8 +17,9 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import all_copies, copy_of
 from pknd.storage.store.records.version_list import writers_of
 
-_ID = re.compile(rb"bafyrei[a-z2-7]{52}")
-_COMMENTS = "SELECT block FROM record WHERE kind = 'comment' AND shown AND instr(block, ?1)"
+_COMMENT_LINKS = (
+    "FROM record JOIN named_id ON named_id.record = record.rowid WHERE kind = 'comment' AND shown"
+)
 _DELETED = "SELECT 1 FROM retracted WHERE item = ?"
 _MOST_TEXTS = 200
 """Texts that are read for their links, or shares for their items."""
@@ -77,9 +76,9 @@ def wanted_from(db: sqlite3.Connection, people: set[AuthorId]) -> tuple[list[Wan
 def wanted_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Wanted:
     """Find the people whose texts link to a missing item."""
     rows = db.execute(
-        "SELECT block FROM link CROSS JOIN record ON record.rowid = link.record WHERE target = ?2 AND shown"  # noqa: S608
-        f" UNION ALL {_COMMENTS} LIMIT ?3",
-        (cid_text(item).encode(), item, _MOST_TEXTS),
+        "SELECT block FROM link CROSS JOIN record ON record.rowid = link.record WHERE target = ?1 AND shown"  # noqa: S608
+        f" UNION ALL SELECT block {_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
+        (item, _MOST_TEXTS),
     )
     return Wanted(item, item, _suppliers(db, [decoded(block) for (block,) in rows], view))
 
@@ -88,9 +87,8 @@ def wanted_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Wa
     """List the missing items that an item's text and comments link."""
     heads = [held.record for held in held_versions(db, state_of(db, item).heads)]
     links = {cid: head for head in heads for cid in body_of(head).links}
-    for (block,) in db.execute(f"{_COMMENTS} AND item = ?2 LIMIT ?3", (b"bafyrei", item, _MOST_TEXTS)):
-        named = (named_item(f"pkn:{found.decode()}") for found in _ID.findall(block))
-        links = dict.fromkeys(filter(None, named), decoded(block)) | links
+    rows = db.execute(f"SELECT named, block {_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MOST_TEXTS))
+    links = {Cid(named): decoded(block) for named, block in rows} | links
     return [
         Wanted(cid, cid, _suppliers(db, [text], view))
         for cid, text in links.items()

@@ -5,19 +5,23 @@ A new column needs a migration that requests the recomputation `fields`.
 
 from __future__ import annotations
 
+import re
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.feed_entries import entry_mark
+from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.storage.store.rows import insert_rows
 
 NAMED_IDS = "(SELECT named FROM named_id WHERE named_id.record = record.rowid)"
-"""SQL for a version's co-writers, the requests that a sign-off answers, or the versions in `copies`."""
+"""SQL for a version's co-writers, a sign-off's requests, a comment's links, or the versions in `copies`."""
+_RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 class Fields(NamedTuple):
@@ -92,4 +96,12 @@ def _named_ids(record: Record) -> Iterable[bytes]:
         return record.body.writers
     if record.kind == copies.KIND:
         return copies.read_copies(record)
-    return sign_off.answers if (sign_off := sign_off_of(record)) else ()
+    if sign_off := sign_off_of(record):
+        return sign_off.answers
+    return _linked_ids(record.body.text) if isinstance(record.body, Comment) else ()
+
+
+def _linked_ids(text: str) -> Iterator[Cid]:
+    for found in _RECORD_ID.findall(text):
+        with suppress(BadId):
+            yield parse_cid(found)

@@ -205,6 +205,7 @@ _ONCE = "SELECT 1 << 62"
 _WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
+    "comment_links": Recomputation(f"{_RECORDS} kind = 'comment'", _copy_fields),
     # These five mark texts for the background reader.
     "web_pages": Recomputation(
         _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
