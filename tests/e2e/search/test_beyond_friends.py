@@ -168,6 +168,10 @@ def test_an_unconfirmed_copy_goes_unless_the_user_has_used_it(chain, tmp_path):
     bea.stop()
     for person in chain:
         person.inside.offset = MONTH_MS
+    # Nothing expires while the time that Anna last told contradicts Carla's clock.
+    anna.stop()
+    anna.start().connect(carla)
+    settle()
     Background.current().run(carla.inside.daemon.network.maintain())
     assert set(listed(carla)) & set(words) == set(words[:3])
     assert carla.pkn("show", picture)["have_payload"]

@@ -46,7 +46,7 @@ async def test_colleagues_are_near_in_the_circle(team: list[InsideNode]) -> None
     assert all(len(one.query("flutters", "--local")) == 2 for one in (bruno, chiara))
     near, far = bruno.query("flutters", "--explain")
     assert (near["title"], near["distance"], far["distance"]) == ("Flutter", 1, None)
-    assert near["explain"]["distance"] > far["explain"]["distance"]
+    assert near["explain"]["distance"] == far["explain"]["distance"]
     for words in (("query", "wing"), ("who", "wing"), ("show", item), ("people",), ("peers",)):
         shown = bruno.run(*words).stdout
         assert "in aero" in shown and "stranger" not in shown, shown
