@@ -84,13 +84,12 @@ def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: i
     A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
     A shared one does not expire.
     """
-    due = [
-        one for one in all_copies(db) if one.confirmed <= now - CONFIRMED_MS and not is_shared(db, one.item)
-    ]
+    copies = all_copies(db)
+    due = [copy for copy in copies if copy.confirmed <= now - CONFIRMED_MS and not is_shared(db, copy.item)]
     kept = {
-        one.item
-        for one in all_copies(db)
-        if due and (one.author in known or _is_used(db, one.item) or is_shared(db, one.item))
+        copy.item
+        for copy in copies
+        if due and (copy.author in known or _is_used(db, copy.item) or is_shared(db, copy.item))
     }
     kept |= {linked for item in kept for held in versions(db, item) for linked in linked_ids(db, held.record)}
     for copy in due:
