@@ -34,7 +34,7 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 
 _ARRIVAL_SECONDS = 10.0
-"""Longest wait for a new item. A mailbox, for one, never brings a public one."""
+"""Longest wait for a new item. A mailbox never brings a public item."""
 _CATCH_UP_SECONDS = 60.0
 """Longest wait for the records of peers. The old item is listed meanwhile."""
 

@@ -99,7 +99,7 @@ class GoBetween:
             held = await read(
                 lambda db: (
                     get(db, cid)
-                    if cid in {one.id for one in self._given(db, asker, through.item, whole=True)}
+                    if cid in {record.id for record in self._given(db, asker, through.item, whole=True)}
                     else None
                 )
             )

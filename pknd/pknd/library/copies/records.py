@@ -180,7 +180,9 @@ def store_copies(
     db: sqlite3.Connection, item: Cid, records: Sequence[Record], source: Source, view: PeopleView, now: int
 ) -> None:
     """Store a supplier's records of an item, and of the items that it links."""
-    store_strangers(db, [one for one in records if not one.is_item and one.kind != "comment"], view, now)
+    store_strangers(
+        db, [record for record in records if not record.is_item and record.kind != "comment"], view, now
+    )
     for other in dict.fromkeys(record.item_id for record in records if record.is_item):
         way = source if other == item else source._replace(is_whole=False, is_opened=False)
         _store_copy(db, _state_in(records, other)[: None if way.is_whole else 1], way, view, now)

@@ -161,7 +161,9 @@ def _change(
         return None
     if since is not None:
         new = [
-            one for one in _records(db, state.item, latest, "received > ?", since) if one.author != view.me
+            record
+            for record in _records(db, state.item, latest, "received > ?", since)
+            if record.author != view.me
         ]
         return _told(db, view, state, new, _records(db, state.item, latest, "received <= ?", since, limit=1))
     records = _records(db, state.item, latest, "received > ?", -1)

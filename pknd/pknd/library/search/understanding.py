@@ -201,7 +201,7 @@ def understand(
     for one in corrected:
         more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
         query, wider = query.also_matching(*more), wider and wider.also_matching(*more)
-    return Understood(query, in_two, tuple(one.suggestion for one in meant), corrected, wider, unknown)
+    return Understood(query, in_two, tuple(word.suggestion for word in meant), corrected, wider, unknown)
 
 
 def _possible_slips(query: Query, unknown: Sequence[str]) -> list[str]:

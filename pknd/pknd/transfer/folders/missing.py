@@ -82,7 +82,7 @@ def find_missing(
     everything = set(map(Path, found.stamps)) | {one.path for one in found.others}
     gone, _ = gone_from(env, [folder.path], everything, set(renamed.values()))
     return Missing(
-        paths, renamed, tuple(one for one in gone if os.fsencode(one.path) in paths), doubted, known.unread
+        paths, renamed, tuple(file for file in gone if os.fsencode(file.path) in paths), doubted, known.unread
     )
 
 

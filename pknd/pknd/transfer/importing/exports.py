@@ -140,7 +140,7 @@ class Exports:
             return
         old = unfolded
         # A change within a folder would not be seen.
-        if is_kept and not unfolded.unread and not any(one.is_unpacked for one in unfolded.exports):
+        if is_kept and not unfolded.unread and not any(export.is_unpacked for export in unfolded.exports):
             old, self._kept = self._kept or Unfolded(), unfolded
             asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
         # Whoever asked for the import may be gone by now.

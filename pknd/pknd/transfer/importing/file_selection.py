@@ -41,7 +41,7 @@ def walk_of(request: ImportRequest) -> Iterator[FoundFile]:
 def ignored_files(found: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     """List what was left out, as the summary of an import has it."""
     return tuple(
-        IgnoredFile(shown(one.path), one.ignored, one.secret, one.corrected)
-        for one in found
-        if one.ignored is not None
+        IgnoredFile(shown(file.path), file.ignored, file.secret, file.corrected)
+        for file in found
+        if file.ignored is not None
     )

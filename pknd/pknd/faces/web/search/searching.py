@@ -218,7 +218,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     found: Sequence[ItemSummary] = (
         result.hits if result is not None else () if listed is None else listed.items
     )
-    found = [one for one in found if wanted.kind != _TEXT or one.kind in TEXT_KINDS]
+    found = [item for item in found if wanted.kind != _TEXT or item.kind in TEXT_KINDS]
     found = _without_episode_files(found)
     places = {(one.audience, one.folder) for one in result.hits} if result else set()
     return face.render(
