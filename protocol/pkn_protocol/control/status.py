@@ -58,12 +58,15 @@ class Alert:
     """Something that needs the user's attention, for as long as it lasts.
 
     `code` is a short stable name, and more may come. `text` is a sentence without a full stop. `next` says
-    what to do; an alert without it is information, and no fault.
+    what to do; an alert without it is information, and no fault. Its `hint` says what the user may do.
+    `since` is the time at which it began, or else at which this run of the daemon first noticed it.
     """
 
     code: str
     text: str
     next: str = ""
+    hint: str = ""
+    since: int | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
