@@ -219,6 +219,36 @@ def valid_records() -> list[tuple[str, Record]]:
             signed("comment", Comment(first.id, "Heat.", onward=True), item=first.id),
         ),
         (
+            "a question that may go on to teams",
+            signed("question", Item(title="Why?", onward=True, relays=True)),
+        ),
+        ("an enclosure", signed("note", Item(title="Heat", onward=True))),
+        (
+            "a passed-on offer of an introduction",
+            signed(
+                "comment",
+                Comment(
+                    first.id,
+                    "Anna replies: Shall we meet?",
+                    base=(second.id,),
+                    mark="passed-on",
+                    speaker="Anna",
+                    encloses=second.id,
+                    introduces=True,
+                ),
+                item=first.id,
+            ),
+        ),
+        (
+            "a malformed speaker, enclosure and offer, which count as absent",
+            signed(
+                "comment",
+                Comment(first.id, "Heat."),
+                item=first.id,
+                extra={"speaker": 1, "encloses": "a note", "introduces": 1},
+            ),
+        ),
+        (
             "a passed-on answer",
             signed(
                 "comment",

@@ -182,6 +182,9 @@ def _read_comment(fields: Fields) -> Comment:
         mark=fields.added("mark", Fields.text, limits.NAME_BYTES),
         quote=fields.added("quote", _read_quote, limits.QUOTE_BYTES),
         onward=_read_true(fields, "onward"),
+        speaker=fields.added("speaker", Fields.text, limits.REFERRAL_NAME_BYTES),
+        encloses=fields.added("encloses", lambda f, name, _: f.record(name), 0),
+        introduces=_read_true(fields, "introduces"),
     )
 
 
@@ -211,6 +214,9 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         mark=body.mark,
         quote=None if body.quote is None else _write_quote(body.quote),
         onward=body.onward or None,
+        speaker=body.speaker,
+        encloses=None if body.encloses is None else CidLink(body.encloses),
+        introduces=body.introduces or None,
     )
 
 
@@ -307,6 +313,7 @@ _ITEM_FIELDS = {
     "ended": _Field(lambda f, _: read_ended(f)),
     "copied": _Field(_read_true),
     "onward": _Field(_read_true, is_repeated=True),
+    "relays": _Field(_read_true, is_repeated=True),
     "feed": _Field(_added(Fields.text, limits.NAME_BYTES), is_repeated=True),
     "duration": _Field(read_time),
     "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),

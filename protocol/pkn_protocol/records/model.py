@@ -104,13 +104,15 @@ class Item:
     copied: bool = False
     """A folder's copy brought this very version. A later import repeats only `source`."""
     onward: bool = False
-    """The readers of this question may pass it on, with its author's name."""
+    """The readers of this question may pass it on, with its author's name. A note has it as an enclosure."""
     referral: Referral | None = None
     """This question passes on the one in `derived_from`."""
     feed: str | None = None
     """The title of the feed whose entry this private bookmark is."""
     duration: int | None = None
     """The length of a recording or film in ms, for readers who lack its content."""
+    relays: bool = False
+    """This question may go on to teams too. The author of this referral copies replies and enclosures."""
 
 
 @value_class
@@ -145,7 +147,13 @@ class Comment:
     """A reader's verdict, or the state of a thread."""
     quote: Quote | None = None
     onward: bool = False
-    """This answer to a referral may go to the asker, with its author's name."""
+    """This answer to a referral, or reply to its copy, may go to the other side with its author's name."""
+    speaker: str | None = None
+    """The name of the person whose words this copy has. The copy's author passes replies on."""
+    encloses: Cid | None = None
+    """A note for one person that goes with it."""
+    introduces: bool = False
+    """That note has the link to a team of two."""
 
 
 @value_class

@@ -4,24 +4,33 @@ from __future__ import annotations
 
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.limits import REFERRAL_NAME_BYTES, TEXT_BYTES
+from pkn_protocol.records.limits import LINKS, REFERRAL_NAME_BYTES, TEXT_BYTES
 from pkn_protocol.records.model import Item, Record, Referral
 from pkn_protocol.records.rosters import name_in
 
 PASSED_ON = "passed-on"
 """The mark of an answer's copy."""
-ANSWERS = " answers: "
+ANSWERS, REPLIES = " answers: ", " replies: "
 ANSWER_BYTES = TEXT_BYTES - REFERRAL_NAME_BYTES - len(ANSWERS)
 """The longest answer that fits into its copy."""
 MOST_RECIPIENTS, MOST_ANSWERS = 3, 10
 """People for each question, and answers of each. They bound what strangers write to the asker's readers."""
+MOST_PICTURES, PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
+"""The pictures of an enclosure, and their size together. The go-between holds them in memory."""
 
 
 def referral_in(record: Record) -> Referral | None:
     """Return whose question a record passes on, if it is a referral."""
-    is_for_one = record.kind == "question" and only_member(record.audience or "") is not None
-    body = record.body
-    return body.referral if is_for_one and isinstance(body, Item) and body.derived_from else None
+    body, audience = record.body, record.audience or ""
+    if record.kind != "question" or not isinstance(body, Item) or not body.derived_from:
+        return None
+    return body.referral if only_member(audience) or (body.relays and name_in(audience)) else None
+
+
+def is_enclosure(record: Record) -> bool:
+    """Tell whether a record is a note that was written to go with a comment."""
+    is_marked = record.kind == "note" and isinstance(record.body, Item) and record.body.onward
+    return is_marked and only_member(record.audience or "") is not None
 
 
 def may_pass_on(version: Record, owner: AuthorId | None) -> bool:
