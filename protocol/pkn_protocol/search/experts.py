@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import TypeVar
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
@@ -17,6 +18,9 @@ ASKED = 10
 """Number of top experts who see a question in their news."""
 LEAST_SHARE = 0.25
 """Least score relative to the best expert, so that a passing mention does not count."""
+_LEAST_WORDS, _LEAST_COVER, _LEAST_OF_BEST = 3, 0.5, 0.8
+"""The threshold for a note that may answer. `bench.may_know` measures it."""
+_T = TypeVar("_T")
 
 
 @value_class
@@ -48,3 +52,21 @@ def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) 
     """Tell whether the reader is a top expert, not counting the asker. `ranked` is best first."""
     others = [one for one in ranked if one.author != asker][:ASKED]
     return any(one.author == reader and one.score >= LEAST_SHARE * others[0].score for one in others)
+
+
+def covers_question(weights: Sequence[float], found: Collection[int]) -> bool:
+    """Tell whether a note has enough of a question's words. `found` are their places in `weights`.
+
+    Words that no note has weigh most, so one word in common makes nobody an expert.
+    """
+    is_enough = len(found) >= min(_LEAST_WORDS, len(weights))
+    return is_enough and sum(weights[place] for place in found) >= _LEAST_COVER * sum(weights) > 0
+
+
+def near_best(scored: Iterable[tuple[_T, float]]) -> Iterator[_T]:
+    """Yield the notes whose score is close to the first one's. `scored` is best first."""
+    best = 0.0
+    for note, score in scored:
+        if score < _LEAST_OF_BEST * (best := max(best, score)):
+            return
+        yield note

@@ -9,15 +9,19 @@ from typing import TYPE_CHECKING
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
 from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.references import find_item
+from pknd.library.search.answering import answering_notes, shows_knowledge
 from pknd.library.search.local import LocalHit
 from pknd.library.search.matcher import Matcher, Matchers
 from pknd.library.search.meaning.service import Meaning
@@ -30,7 +34,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, Held, get
 from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
 
@@ -132,20 +136,41 @@ class Discovering:
             return True
         if not is_close and _asked_before(db, question, view) >= _FAR_QUESTIONS:
             return False
-        knowing = self.knowing(db, question)
+        # A question in other words than the user's notes misses the threshold, and should still reach them.
+        ranked = _rank_people(db, self._like(self._matcher(db, view), question, MATCHES), view)
+        if may_know(ranked, view.me, record.author):
+            return True
         # A friend of a friend may trouble only the experts themselves.
-        return view.me in knowing or (is_close and bool(knowing) and may_pass_on(record, record.author))
+        return (
+            is_close and may_pass_on(record, record.author) and bool(self.answering(db, question, own=False))
+        )
 
     def knowing(self, db: sqlite3.Connection, question: Held) -> list[AuthorId]:
-        """List the top experts for a question among the user and their friends outside its team."""
-        view, record = self._people.view, question.record
-        ranked = _rank_people(db, self._like(self._matcher(db, view), question, MATCHES), view)
-        people = view.trusted - view.members(record.audience or "") | {view.me}
-        return [
-            one.author
-            for one in ranked
-            if one.author in people and may_know(ranked, one.author, record.author)
-        ]
+        return list(dict.fromkeys(note.author for note in self.answering(db, question, own=False)))
+
+    def answering(self, db: sqlite3.Connection, question: Held, *, own: bool) -> list[Record]:
+        """List the notes that may answer a question, the best first.
+
+        They are the user's `own` that they could send, or else by friends and colleagues outside the
+        question's team. A page that several wrote is given in the version of the person who may know.
+        """
+        view, record, item = self._people.view, question.record, body_of(question.record)
+        others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
+        people = ({view.me} if own else others) - {record.author, owner_of(db, record.item_id)}
+
+        def version_of(note: Held) -> Record | None:
+            if own:
+                return note.record if _may_send(db, note.record, view.me) else None
+            written = (folder_moves(db, note.record.id)[-1], get(db, note.record.item_id))
+            return next((held.record for held in written if held and held.record.author in people), None)
+
+        if not people:
+            return []
+        wanted = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
+        notes = answering_notes(
+            db, item.title, analysed_as(item), wanted, lambda note: bool(version_of(note))
+        )
+        return list(filter(None, map(version_of, notes)))
 
     def _matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
         return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))
@@ -164,13 +189,23 @@ class Discovering:
 
 
 def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleView) -> list[RankedExpert]:
-    """Rank people by the matching items that they wrote, not counting questions that they asked."""
+    """Rank people by the matching items that they wrote."""
     # A page with several current versions counts once for each writer, by its best one.
     best: dict[tuple[AuthorId, Cid], LocalHit] = {}
     for hit in hits:
-        for writer in () if hit.held.record.kind == "question" else _writers(db, hit.held, view):
+        for writer in _writers(db, hit.held, view) if shows_knowledge(hit.held.record) else ():
             best.setdefault((writer, hit.held.record.item_id), hit)
     return experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
+
+
+def _may_send(db: sqlite3.Connection, note: Record, me: AuthorId) -> bool:
+    """Tell whether a note is the user's own text: no team's page, and no cutting of one or of others."""
+    source = body_of(note).derived_from
+    origin = note if source is None else (held.record if (held := get(db, source)) else None)
+    return note.kind in ("note", "page") and all(
+        text and not name_in(text.audience or "") and owner_of(db, text.item_id) == me
+        for text in (note, origin)
+    )
 
 
 def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> int:
