@@ -36,6 +36,7 @@ BY_NAME = (
     "findable",
     "holding",
     "large_team",
+    "may_know",
     "meaning_at_size",
     "organisations",
     "quotes",
