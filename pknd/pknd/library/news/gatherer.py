@@ -17,10 +17,12 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import RESTORED, TRASHED, WatchMatch
 from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ITEM_KINDS, Item
+from pkn_protocol.records.model import ITEM_KINDS, Comment, Item
 from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.referrals import PASSED_ON
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
@@ -36,6 +38,7 @@ from pknd.library.news.events import Event, event_of, late_event
 from pknd.library.news.questions import NewItems
 from pknd.library.news.watched_changes import Concern, WatchedChanges
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
+from pknd.library.search.answering import is_enclosed
 from pknd.library.search.matcher import Matchers
 from pknd.library.search.texts import Texts, once_read
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -208,11 +211,13 @@ class Gatherer:
     def _looked(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> _Looked:
         arrivals = arrivals_after(db, self._upto, limit=_AT_ONCE)
         view = self._people.view
-        trusted, blocked = view.trusted, view.blocked
-        matches = self._matches(db, arrivals, watchers)
+        blocked = view.blocked
+        # The answer that names an enclosure tells of it.
+        candidates = [came for came in arrivals if not _is_enclosed(db, came)]
+        matches = self._matches(db, candidates, watchers)
         watched = WatchedChanges(db, view.me)
         news: list[FoundNews] = []
-        for came in arrivals:
+        for came in candidates:
             saved = tuple(matches.saved.get(came.seq, ()))
             if came.is_text:
                 news += [FoundNews(came.seq, came.rowid, None, saved)] if saved else []
@@ -233,7 +238,7 @@ class Gatherer:
                 if is_act or came.is_join:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
-                reason = self._reason(db, came, view, trusted, is_watched=concern.is_watched)
+                reason = self._reason(db, came, view, is_watched=concern.is_watched)
                 answer = get_row(db, came.rowid) if reason is Reason.ANSWER else None
                 covered = () if answer is None else tuple(accepted_versions(db, answer, view.me))
             except (sqlite3.Error, OSError):
@@ -289,12 +294,13 @@ class Gatherer:
         db: sqlite3.Connection,
         came: Came,
         view: PeopleView,
-        trusted: frozenset[AuthorId],
         *,
         is_watched: bool,
     ) -> Reason | None:
-        in_circle = _is_in_circle(db, came, view)
-        near = in_circle or came.author in view.distances
+        is_close = view.distance(came.author, came.audience) == 1
+        near = is_close or came.author in (
+            view.steps if came.kind in ("question", "comment") else view.distances
+        )
         remark = came.kind if came.kind in REMARKS else ""
         if remark and not near:
             # Readers of a sealed item may be strangers to each other, but not to its author.
@@ -304,10 +310,10 @@ class Gatherer:
         is_known = near or came.author in view.companions
         arrival = Arrival(
             own=came.author == view.me,
-            trusted=in_circle or came.author in trusted,
+            trusted=is_close,
             near=near,
             remark=remark,
-            told_before=bool(remark) and near and held is not None and was_seen(db, other_wordings(db, held)),
+            told_before=bool(remark) and near and held is not None and _was_told(db, held),
             mention=is_known and held is not None and is_new_mention(db, held, view.me),
             answer=near and held is not None and is_answer(db, held, view.me),
             cutting=near and came.derived and _is_cutting_of_mine(db, came, view.me),
@@ -340,12 +346,15 @@ def _event_news(
     return FoundNews(came.seq, came.rowid, why, event=event.name, actor=event.actor, is_watched=is_watched)
 
 
-def _is_in_circle(db: sqlite3.Connection, came: Came, view: PeopleView) -> bool:
-    """Tell whether a new record's audience is a named circle that the user is in."""
-    if not view.circles:
-        return False
-    row = db.execute("SELECT audience FROM record WHERE rowid = ?", (came.rowid,)).fetchone()
-    return row is not None and row[0] in view.circles
+def _is_enclosed(db: sqlite3.Connection, came: Came) -> bool:
+    held = get_row(db, came.rowid) if came.audience and only_member(came.audience) else None
+    return held is not None and is_enclosed(held.record)
+
+
+def _was_told(db: sqlite3.Connection, remark: Held) -> bool:
+    """Tell whether the user has seen an earlier wording. A correction from afar is told all the same."""
+    is_copy = isinstance(body := remark.record.body, Comment) and body.mark == PASSED_ON
+    return not is_copy and was_seen(db, other_wordings(db, remark))
 
 
 def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> bool:

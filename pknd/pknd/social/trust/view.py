@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Protocol
 
 from pkn_protocol.control.people import Trust
-from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin, picked_since
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
@@ -162,8 +162,14 @@ class PeopleView:
         return people - self.blocked - {self.me}
 
     def distance(self, author: AuthorId, audience: str | None) -> int | None:
-        """Return an author's distance from the user in the trust graph. A shared circle can shorten it."""
+        """Return an author's distance in the trust graph. A colleague's is 1 in a circle, or to the user."""
+        if audience == self._addressed_to_me:
+            return self.steps.get(author)
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
+
+    @cached_property
+    def _addressed_to_me(self) -> str:
+        return circle_of_one(self.me)
 
     @cached_property
     def colleagues(self) -> Colleagues:

@@ -101,7 +101,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
 
 async def _questions(face: Face) -> list[ItemSummary]:
     asked = await face.library.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
-    return [one for one in asked.items if one.distance][:_QUESTIONS]
+    return [question for question in asked.items if question.trust is not Trust.SELF][:_QUESTIONS]
 
 
 async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:

@@ -43,6 +43,7 @@ class Came:
     kind: str
     item: Cid
     time: int
+    audience: str | None
     later: bool
     head: bool
     shown: bool
@@ -56,14 +57,14 @@ class Came:
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
-        f"SELECT seq, record, author, kind, item, time, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
+        f"SELECT seq, record, author, kind, item, time, audience, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
         " is_derived, has_mentions, is_join, is_text FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )
     return [
-        Came(number, rowid, AuthorId(author), kind, Cid(item), time, *map(bool, told))
-        for number, rowid, author, kind, item, time, *told in rows
+        Came(number, rowid, AuthorId(author), kind, Cid(item), time, audience, *map(bool, told))
+        for number, rowid, author, kind, item, time, audience, *told in rows
     ]
 
 

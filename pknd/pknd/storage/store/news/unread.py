@@ -23,7 +23,14 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals, last_arrival
-from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
+from pknd.storage.store.records.lookup import (
+    BY_COLLEAGUE,
+    IN_CIRCLE,
+    NO_ATTACHMENT,
+    Filter,
+    Held,
+    filter_clauses,
+)
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
 from pknd.storage.store.rows import insert_found, parts, select_in
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_LOOKED
@@ -46,12 +53,13 @@ _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # Published items are news while their author is trusted. Personal news stay while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
+# Outside a circle, a colleague counts for personal news and for items addressed to the user.
 _STILL = (
     "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
     " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
     f" AND (record.author IN (SELECT author FROM near) OR {PASSED_ON_BY_NEAR}))"
-    " OR (news.reason = 'mention' AND record.author IN (SELECT person FROM circle_member WHERE present))"
+    f" OR ({BY_COLLEAGUE} AND (news.reason NOT IN ('published', 'feed') OR record.audience LIKE 'did:%'))"
     f" OR (news.reason = 'feed' AND {_FEED} IS NOT NULL) THEN news.reason END"
 )
 _IS_NEW_PAGE = (

@@ -46,6 +46,10 @@ BY_NEAR = (
 IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 """SQL for records in a named circle, whose members count at any trust distance."""
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
+BY_COLLEAGUE = (
+    "record.author IN (SELECT person FROM circle_member WHERE present AND circle IN"  # noqa: S608
+    f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL}))"
+)
 COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
 """SQL for the items that came through a go-between. Trust in the author ends that state."""
 SHARES = (
@@ -220,7 +224,7 @@ class Filter:
     - `tags`: by the item's author, the user or trusted people.
     - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
     - `feeds`, `private`: include feed entries, and private items.
-    - `unanswered`: questions within the horizon that only their author or strangers commented on.
+    - `unanswered`: questions of near people and colleagues that only their author or strangers commented on.
     - `author` wrote the version, and `owner` began the item.
     - `once`: of several heads, only the one that stands for the item.
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
@@ -295,11 +299,12 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         )
         values += [wanted.folder + "/", wanted.folder + "0"]
     if wanted.unanswered:
+        known = f"({BY_KNOWN} OR {BY_COLLEAGUE})"
         clauses.append(
-            f"record.kind = 'question' AND {BY_KNOWN} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+            f"record.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
             " AND (answer.author <> record.author OR answer.mark = 'solved')"
-            f" AND {BY_KNOWN.replace('record.', 'answer.')})"
+            f" AND {known.replace('record.', 'answer.')})"
         )
     if not wanted.attachments:
         clauses.append(NO_ATTACHMENT)
