@@ -61,7 +61,7 @@ def _measure(
     label: str, articles: Sequence[Mapping[str, str]], asked: _Questions, unrelated: Sequence[str] = ()
 ) -> Iterator[Figure]:
     trials: dict[str, list[_Trial]] = {"people": [], "notes": []}
-    for seed in range(sized(1, 10, 10)):
+    for seed in range(sized(1, 3 if unrelated else 10, 10)):
         parts = random.Random(seed).sample(articles, _DEALT)
         parts += [{f"unrelated {number}": text} for number, text in enumerate(unrelated)]
         shares = [
@@ -92,4 +92,6 @@ def _measure(
 
 
 def _notes(db: sqlite3.Connection, question: str) -> list[Cid]:
-    return [note.record.id for note in answering_notes(db, question, "en", Filter(now=NOW), lambda _: True)]
+    return [
+        hit.held.record.id for hit in answering_notes(db, question, "en", Filter(now=NOW), lambda _: True)
+    ]

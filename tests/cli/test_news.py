@@ -316,7 +316,7 @@ def test_ask_publishes_a_question_and_says_who_may_know(run: Run, ask: Ask, daem
     assert from_json(PublishRequest, daemon.asked[0].body, strict=True) == PublishRequest(
         text='Why does "drag" -fall?', tags=("air",), kind=Kind.QUESTION, audience="public"
     )
-    assert daemon.body()["query"] == "Why does drag fall?"
+    assert (daemon.body()["query"], daemon.body()["question"]) == ("Why drag?", True)
     assert "Why drag?" in result.stdout and "question" in result.stdout
     assert "may know the answer: Bea\ufffd, ~Cy (claimed);" in result.stderr
     assert ask("ask", "-", text="Why?\n\nReally.\n") == to_json(question)

@@ -21,9 +21,8 @@ from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 
+_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
 _NAMED = 3
-_WORDS_CHARS = 1_000
-"""Most characters of a query that the daemon reads."""
 
 
 @command(
@@ -45,7 +44,7 @@ _WORDS_CHARS = 1_000
 @click.option(
     "--onward/--no-onward",
     default=None,
-    help="Let its readers pass it on to a friend, with your name (default: ask on a terminal, else no).",
+    help=f"Let its readers {_CONSENT} (default: ask on a terminal, else no).",
 )
 def ask(
     app: App,
@@ -59,13 +58,13 @@ def ask(
     """Ask the people around you a question.
 
     The question is an item that everybody in its audience can find. Readers who have written about the
-    subject see it first in their news. With --onward, a reader can pass it on to a friend who may know, and
-    the answer comes back to you. Anybody may pass on a public question.
+    subject see it first in their news. With --onward all readers do, and can pass it on to people who may
+    know. The answer comes back to you. Anybody may pass on a public question to one person.
 
     TEXT is the question, or - for standard input. Without TEXT your editor opens. Undo: pkn retract.
     """
     if onward is None and audience not in ("public", "private") and not app.json and can_ask():
-        onward = click.confirm("May its readers pass it on to a friend, with your name?", err=True)
+        onward = click.confirm(f"May its readers {_CONSENT}?", default=True, err=True)
     question = text_given(text, "question")
     request = PublishRequest(
         text=question,
@@ -75,20 +74,21 @@ def ask(
         audience=audience,
         lang=lang,
         onward=bool(onward),
+        relays=bool(onward),
     )
     with StatusLine("publishing", enabled=not app.json):
         reply = app.client.json(PUBLISH, request)
     published = app.result(Published, reply)
     print_published(app, published)
+    if onward:
+        app.note(f"its readers may {_CONSENT}")
     # The question is published, also if this fails.
     with suppress(Failure):
-        _name_experts(app, question, published.audience)
+        _name_experts(app, published.title, published.audience)
 
 
 def _name_experts(app: App, question: str, audience: str) -> None:
-    # Punctuation before a word would make a phrase or an exclusion.
-    words = " ".join(word.strip("\"-:'") for word in question.split())[:_WORDS_CHARS]
-    reply = app.client.json(WHO, WhoRequest(words, audience=audience))
+    reply = app.client.json(WHO, WhoRequest(question, audience=audience, question=True))
     others = [one for one in read(Experts, reply).people if one.trust is not Trust.SELF]
     names = [
         author_name(one.author, one.author_name, claimed=one.author_claimed, own=False)
@@ -98,5 +98,5 @@ def _name_experts(app: App, question: str, audience: str) -> None:
         more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
         app.note(
             f"may know the answer: {', '.join(names)}{more}; "
-            "they see your question in their news if they trust you, or trust somebody who vouches for you"
+            "it is news to colleagues, and to people who trust you or somebody who vouches for you"
         )

@@ -30,6 +30,7 @@ from pkn_protocol.control.query import (
     QueryResult,
     Scope,
 )
+from pkn_system import system
 
 
 @command(
@@ -173,11 +174,22 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
         alone = "no peer was asked" + ("" if local else f"; {typed()} peers shows who is near")
         where = asked if result.peers_asked else alone
         app.note(f"nothing found for {result.query!r}; {meant or result.hint or where}")
+        _offer_question(app, result)
         return
     for note in filter(None, (meant, result.hint)):
         app.note(note)
     if is_terminal(sys.stdout) and result.complete:
         app.note(f"{count(len(result.hits), 'result')} in {result.elapsed_ms:.0f} ms, {asked}")
+
+
+def _offer_question(app: App, result: QueryResult) -> None:
+    # A leading hyphen would make it an option.
+    words = system.shell_word(result.query.lstrip("-"))
+    for audience in result.askable:
+        asking = typed(f"ask {words} --to {system.shell_word(audience)} --onward")
+        app.note(harmless(f"to ask {'your friends' if audience == 'trusted' else audience}: {asking}"))
+    if result.askable:
+        app.note("--onward lets them pass it on to a friend, a colleague or a team, with your name")
 
 
 def _did_you_mean(result: QueryResult) -> str:

@@ -23,6 +23,8 @@ class WhoRequest:
     limit: int = between(1, MOST_EXPERTS, DEFAULT_EXPERTS)
     private: bool = True
     audience: str | None = None
+    question: bool = False
+    """`query` is a question's title, and only other people's notes that may answer it count."""
 
 
 @dataclass(frozen=True, slots=True)

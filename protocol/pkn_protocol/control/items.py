@@ -62,6 +62,8 @@ class PublishRequest:
     """Save the fetched page even if it is much shorter than the saved one."""
     can_ask: bool = False
     """The client can ask its user. A page that shows what a shape has covered then needs `secret` too."""
+    relays: bool = False
+    """As `onward`, and they may pass it on to a team too. The user has agreed in words that name teams."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -187,6 +187,8 @@ class QueryResult:
     """The teams that get no queries, because the user has not decided on that yet."""
     teams_off: tuple[str, ...] = ()
     """The teams that the user has switched off."""
+    askable: tuple[str, ...] = ()
+    """In a final result, the audiences in which a question would have readers: `trusted` and teams."""
 
     def reach(self) -> list[str]:
         """Say who was asked, in clauses."""

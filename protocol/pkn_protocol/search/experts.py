@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
+
+import numpy as np
+from numpy.typing import NDArray
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
@@ -54,13 +57,14 @@ def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) 
     return any(one.author == reader and one.score >= LEAST_SHARE * others[0].score for one in others)
 
 
-def covers_question(weights: Sequence[float], found: Collection[int]) -> bool:
-    """Tell whether a note has enough of a question's words. `found` are their places in `weights`.
+def covering_notes(weights: Sequence[float], having: Sequence[NDArray[np.uint32]]) -> set[int]:
+    """Pick the notes that have enough of a question's words, given each word's weight and notes.
 
     Words that no note has weigh most, so one word in common makes nobody an expert.
     """
-    is_enough = len(found) >= min(_LEAST_WORDS, len(weights))
-    return is_enough and sum(weights[place] for place in found) >= _LEAST_COVER * sum(weights) > 0
+    notes, places, counts = np.unique(np.concatenate(having), return_inverse=True, return_counts=True)
+    cover = np.bincount(places, np.repeat(weights, [*map(len, having)])) / sum(weights)
+    return set(notes[(counts >= min(_LEAST_WORDS, len(weights))) & (cover >= _LEAST_COVER)].tolist())
 
 
 def near_best(scored: Iterable[tuple[_T, float]]) -> Iterator[_T]:

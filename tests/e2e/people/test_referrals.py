@@ -74,11 +74,13 @@ def test_a_question_and_its_answer_pass_by_three_consents(three: Three) -> None:
 
 
 @pytest.mark.slow
-def test_a_terminal_asks_and_defaults_to_no(three: Three, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_terminal_asks_and_enter_means_yes_only_for_the_question(
+    three: Three, monkeypatch: pytest.MonkeyPatch
+) -> None:
     anna, carla, bea = three
     for module in ("commands.ask", "commenting"):
         monkeypatch.setattr(f"pkn_cli.{module}.can_ask", lambda: True)
-    closed, question = (anna.run("ask", QUESTION, text=typed).stdout.split()[0] for typed in ("\n", "y\n"))
+    closed, question = (anna.run("ask", QUESTION, text=typed).stdout.split()[0] for typed in ("n\n", "\n"))
     settle()
     assert not carla.pkn("show", closed)["passing"]["allowed"]
     referral = do(carla, "share", question, "--to", "grumpy")

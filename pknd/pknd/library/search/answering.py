@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from itertools import islice
+
+import numpy as np
 
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import is_enclosure
-from pkn_protocol.search.experts import covers_question, near_best
+from pkn_protocol.search.experts import covering_notes, near_best
 from pkn_protocol.search.query import BadQuery, parse_query, with_straight_quotes
+from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.library.search.local import admitted
+from pknd.library.search.local import LocalHit, admitted
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
@@ -38,10 +40,14 @@ def shows_knowledge(record: Record) -> bool:
 
 def answering_notes(
     db: sqlite3.Connection, title: str, lang: str, wanted: Filter, counts: Callable[[Held], bool]
-) -> list[Held]:
+) -> list[LocalHit]:
     """List the notes that may answer the question `title`, the best first, among those that count."""
     notes = _covering(db, title, lang, wanted)
-    scored = ((note, score) for note, score in notes if shows_knowledge(note.record) and counts(note))
+    scored = (
+        (LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0)), score)
+        for note, score in notes
+        if shows_knowledge(note.record) and counts(note)
+    )
     return list(near_best(scored))
 
 
@@ -54,15 +60,13 @@ def _covering(db: sqlite3.Connection, title: str, lang: str, wanted: Filter) -> 
         return
     # Asking and passing on must not make a word more common.
     rows = db.execute("SELECT doc FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'")
-    questions = {doc for (doc,) in rows}
-    having = [set(index.documents(term.stems).tolist()) - questions for term in query.terms]
+    questions = np.array([doc for (doc,) in rows], np.uint32)
+    having = [
+        np.setdiff1d(index.documents(term.stems), questions, assume_unique=True) for term in query.terms
+    ]
     totals = index.totals()
     statistics = Statistics(totals.documents - len(questions), totals.mean_length, tuple(map(len, having)))
-    places = defaultdict[int, list[int]](list)
-    for place, docs in enumerate(having):
-        for doc in docs:
-            places[doc].append(place)
-    covering = {doc for doc, found in places.items() if covers_question(statistics.weights(), found)}
+    covering = covering_notes(statistics.weights(), having)
     matches = islice(Matches(db, query, statistics, index), _MOST_MATCHES) if covering else ()
     for doc, score in islice((match for match in matches if match[0] in covering), len(covering)):
         for row in admitted(db, [doc], wanted).values():

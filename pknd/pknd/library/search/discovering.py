@@ -8,8 +8,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
-from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.control.query import QueryRequest, Suggestion
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
@@ -73,30 +74,41 @@ class Discovering:
         Raises:
             DomainError: the query cannot be parsed.
         """
-        question, problem = await self._meaning.question(request.query)
+        question, problem = (None, "") if request.question else await self._meaning.question(request.query)
         view, holders = self._people.view, self._holders()
+        audience = find_audience(view, request.audience or PUBLIC)
+        readers = None if audience == PUBLIC else view.readers(audience)
 
-        def work(db: sqlite3.Connection) -> Experts:
+        def matches(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
+            if request.question:
+                people = view.neighbours - {view.me} if readers is None else readers
+                wanted, lang = Filter(now=self._env.now()), self._config.config.lang
+                hits = answering_notes(
+                    db, request.query, lang, wanted, lambda note: bool(people & _writers(db, note, view))
+                )
+                return hits, ()
             # A correction may be a word of a private note.
             asked = QueryRequest(request.query, limit=MATCHES, as_typed=not request.private)
             matcher = self._matcher(db, view)
             understood, wanted = interpret_request(matcher, view, asked, self._env.now(), self._recent.names)
-            hits = matcher.match(
+            found = matcher.match(
                 understood, replace(wanted, private=request.private), MATCHES, question=question
-            ).hits
-            ranked, held = _rank_people(db, hits, view), {hit.held.record.id: hit.held for hit in hits}
-            if (audience := find_audience(view, request.audience or PUBLIC)) != PUBLIC:
-                readers = view.readers(audience)
-                ranked = [one for one in ranked if one.author in readers]
-            return Experts(
-                request.query,
-                tuple(
-                    _expert(db, one.author, one.score, one.items, held, view, holders)
-                    for one in ranked[: request.limit]
-                ),
-                understood.corrected if ranked else (),
-                problem,
             )
+            return found.hits, understood.corrected
+
+        def work(db: sqlite3.Connection) -> Experts:
+            hits, corrected = matches(db)
+            held = {hit.held.record.id: hit.held for hit in hits}
+            ranked = [
+                person
+                for person in _rank_people(db, hits, view)
+                if readers is None or person.author in readers
+            ]
+            people = tuple(
+                _expert(db, person.author, person.score, person.items, held, view, holders)
+                for person in ranked[: request.limit]
+            )
+            return Experts(request.query, people, corrected if ranked else (), problem)
 
         return await self._env.store.read(work)
 
@@ -129,10 +141,10 @@ class Discovering:
         return [one for one, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
-        """Tell whether the user may answer a question, or knows a friend to whom they may pass it on."""
+        """Tell whether a question is news: it is meant for the user, or they may answer it or pass it on."""
         view, record = self._people.view, question.record
-        is_close = view.distance(record.author, record.audience) == 1
-        if is_close and referral_in(record) is not None:
+        is_close = view.distance(record.author, record.audience) == 1 or view.steps.get(record.author) == 1
+        if is_close and (body_of(record).onward or referral_in(record) or only_member(record.audience or "")):
             return True
         if not is_close and _asked_before(db, question, view) >= _FAR_QUESTIONS:
             return False
@@ -167,10 +179,8 @@ class Discovering:
         if not people:
             return []
         wanted = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
-        notes = answering_notes(
-            db, item.title, analysed_as(item), wanted, lambda note: bool(version_of(note))
-        )
-        return list(filter(None, map(version_of, notes)))
+        hits = answering_notes(db, item.title, analysed_as(item), wanted, lambda note: bool(version_of(note)))
+        return [version for hit in hits if (version := version_of(hit.held))]
 
     def _matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
         return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))

@@ -10,12 +10,13 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import readers_of
 from pknd.library.search.results import Findings
 from pknd.library.search.waiting import Round
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.audiences import circle_label, find_audience
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
 
@@ -31,7 +32,7 @@ class Recipients:
         circle: str | None,
     ) -> None:
         self._view, self._sync = view, sync
-        audience = PUBLIC if circle is None else find_audience(view, circle)
+        self._audience = audience = PUBLIC if circle is None else find_audience(view, circle)
         self._readers = None if audience == PUBLIC else view.readers(audience) | {view.me}
         # One hop reaches the readers, and lets none of them forward.
         self.budget = Budget() if self._readers is None else Budget(hops=1)
@@ -98,6 +99,17 @@ class Recipients:
             colleagues_missed=len(colleagues - asked - needless),
             offered_teams=self._teams(switch=None),
             teams_off=self._teams(switch=False),
+        )
+
+    def askable(self) -> tuple[str, ...]:
+        """Name the audiences to offer a question to. A search within one audience stays there."""
+        view = self._view
+        teams = [team.id for team in view.circles.values() if not followed_team(team)]
+        return tuple(
+            circle_label(view, team) if team else audience
+            for audience in ((TRUSTED, *teams) if self._readers is None else (self._audience,))
+            if (team := view.circles.get(audience)) or audience == TRUSTED
+            if view.readers(audience) and view.me not in readers_of(team)
         )
 
     def _teams(self, *, switch: bool | None) -> tuple[str, ...]:

@@ -135,6 +135,7 @@ class Queries:
         if (state.understood.corrected or any(state.claims.values())) and round_.parts:
             state = await self._without_wrong_corrections(request, state, round_)
         last = await result(state, None if peers else first, final=True, complete=round_.is_complete)
+        last = replace(last, askable=recipients.askable())
         yield QueryUpdate(
             last if request.scope is Scope.LOCAL else recipients.report(last, round_), final=True
         )

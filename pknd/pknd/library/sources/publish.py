@@ -147,10 +147,12 @@ def prepare(
         planned = replace(planned, draft=planned.draft.stating(path=folder))
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
-    if request.onward:
+    if request.onward or request.relays:
         if planned.draft.captured.kind is not ItemKind.QUESTION:
-            raise DomainError(ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward`")
-        planned = replace(planned, draft=planned.draft.stating(onward=True))
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward` and `relays`"
+            )
+        planned = replace(planned, draft=planned.draft.stating(onward=True, relays=request.relays))
     planned = replace(planned, draft=with_source_hash(planned.draft))
     if not request.secret:
         check_secret(request.path, request.text, planned.draft.audience)

@@ -76,7 +76,8 @@ def values_in(draft: PrivateDraft) -> dict[str, str]:
     values = {"title": present.title, "tags": ", ".join(present.tags), "text": present.text}
     if base is not None:
         values |= {"base": " ".join(map(cid_text, base.versions)), "start": base_text(base)}
-    return values | {"live": "", "origin": "", **draft.fields, "draft": draft.id, "cause": draft.cause}
+    values |= dict.fromkeys(("live", "origin", "onward"), "")
+    return values | {**draft.fields, "draft": draft.id, "cause": draft.cause}
 
 
 async def start_of(face: Face, item: ItemDetail) -> str:

@@ -25,9 +25,11 @@ from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.marks import plain_markdown, plain_prose
 from pknd.library.publishing.uploads import hidden_names
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
+_ONWARD_TO_TEAMS = "teams"
+"""The consent whose words name teams. A tab of an earlier release sends "yes", for friends only."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -40,6 +42,11 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     values["to"] = await usual_readers(request, request.query.get("to", ""))
+    if values["kind"] == Kind.QUESTION and "onward" in request.query:
+        values["onward"] = _ONWARD_TO_TEAMS
+        if request.query.get("to") == TRUSTED:
+            # "Ask my friends" must not choose the usual readers, who may be the public.
+            values["to"] = TRUSTED
     return face.render(request, "write.html", **await opened(request, values), **await _context(face))
 
 
@@ -76,6 +83,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             audience=audience,
             secret=sheet.values.get("secret") == "yes",
             onward=sheet.values["kind"] == "question" and sheet.values["onward"] == "yes",
+            relays=sheet.values["kind"] == "question" and sheet.values["onward"] == _ONWARD_TO_TEAMS,
         )
         published = await face.library.items.publish(wanted)
         said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")

@@ -52,7 +52,9 @@ async def _question(request: web.Request) -> web.StreamResponse:
         )
     )
     experts = (
-        await services.library.discovering.who(WhoRequest(words, audience=request.query.get("to")))
+        await services.library.discovering.who(
+            WhoRequest(words, audience=request.query.get("to"), question=True)
+        )
     ).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
     return face.render(
