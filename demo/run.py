@@ -32,6 +32,8 @@ A sailplane sinks 60 centimetres a second, and lives on air that rises faster.
 """
 HANDBOOK = "# Your first day\n\nThe key of the hangar hangs behind the windsock.\n"
 BEAS_NOTE = "# A variometer that lies\n\nLook for water in the hose behind the panel.\n"
+BEAS_DIARY = "# Saturday\n\nRepaired a cracked canopy with acrylic cement.\n"
+BEAS_LOG = "# Workshop log\n\nTo repair a cracked canopy, first drill a hole at the end of the crack.\n"
 BRUNOS_LINE = "- **Buzzards** use both, and show where the air rises.\n"
 _BOLD, _DIM, _END = ("\x1b[1m", "\x1b[2m", "\x1b[0m") if sys.stdout.isatty() else ("", "", "")
 
@@ -152,7 +154,7 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
         raise DemoFailed(f"words of the note are in Chiara's files: {found}")
     print("    Its words are in files of Bruno's and Ada's homes, and in none of Chiara's.\n")
     read_through_friend(ada, chiara, bea)
-    converse(ada, chiara)
+    ask_through_friend(ada, chiara, bea)
     write_together(ada, bruno)
     form_team(ada, bruno, chiara)
     title("What is stored where")
@@ -179,13 +181,30 @@ def read_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
     ada.pkn("show", note)
 
 
-def converse(ada: Person, chiara: Person) -> None:
-    title("Chiara asks a question, and Ada answers")
-    question = str(chiara.asked("ask", "Why do golf balls have dimples?")["item"])
-    wait_for("the question to arrive", lambda: holds(ada, question))
-    ada.pkn("answer", question, "They keep the air close to the ball, so it flies twice as far.")
-    wait_for("the answer to arrive", lambda: bool(chiara.asked("show", question)["comments"]))
+def ask_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
+    title("Ada's search finds nothing, so she asks; Chiara sees that Bea may know, and passes it on")
+    bea.asked("publish", "-", "--to", "private", text=BEAS_LOG)
+    diary = str(bea.asked("publish", "-", text=BEAS_DIARY)["item"])
+    ada.pkn("query", '"cracked canopy"')
+    question = ada.pkn("ask", "How do I repair a cracked canopy?", "--onward").split()[0]
+    wait_for("the question to arrive", lambda: holds(chiara, question) and holds(chiara, diary))
     chiara.pkn("show", question)
+    passed = chiara.pkn("share", question, "--to", "Bea", "--onward").split()[0]
+    title("Bea's pkn shows her a private note that may answer; she sends a copy, and Ada thanks her")
+    wait_for("the question to reach Bea", lambda: holds(bea, passed))
+    bea.pkn("show", passed)
+    bea.pkn("answer", passed, "--with", "Workshop log", "--yes")
+    wait_for("the answer to arrive", lambda: bool(comments(ada, question, "enclosure")))
+    [answer] = comments(ada, question, "enclosure")
+    ada.pkn("show", answer["enclosure"])
+    ada.pkn("comment", answer["id"], "Thanks!", "--solved", "--onward")
+    wait_for("the thanks to arrive", lambda: bool(comments(bea, passed, "speaker")))
+    bea.pkn("show", passed)
+
+
+def comments(person: Person, item: str, having: str) -> list[dict[str, str]]:
+    shown = json.loads(person.pkn("show", item, "--json", show=False))
+    return [comment for comment in shown["comments"] if comment[having]]
 
 
 def write_together(ada: Person, bruno: Person) -> str:

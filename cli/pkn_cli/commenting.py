@@ -26,7 +26,7 @@ _NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
 onward_option = click.option(
     "--onward/--no-onward",
     default=None,
-    help="For a question that a friend passed on: let the asker have your words and your name "
+    help="For a question or answer that a friend passed on: let the other side have your words and name "
     "(default: ask on a terminal, else no).",
 )
 
@@ -43,16 +43,23 @@ def write_comment(
     onward: bool | None = None,
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
-    if onward is None and not app.json and can_ask() and not comment_named(app, item):
-        onward = _ask_onward(_present(app, item))
+    onward = _ask_onward(app, item, reply_to) if onward is None else onward
     text, seen = _text_with_versions(app, item, words)
     request = CommentRequest(
-        text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence, onward=bool(onward)
+        text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence, onward=onward
     )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
 
 
-def _ask_onward(question: ItemDetail) -> bool:
+def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
+    if app.json or not can_ask():
+        return False
+    parent = comment_named(app, reply_to or item)
+    if parent and parent.reply_readers:
+        return click.confirm(harmless(f"May {parent.reply_readers} read your reply and your name?"), err=True)
+    if parent and not reply_to:
+        return False
+    question = _present(app, item)
     if (passing := question.passing) is None or passing.asker is None or question.trust is Trust.SELF:
         return False
     click.echo(harmless(f"{question.author_name} asks this for {passing.asker}."), err=True)
@@ -61,10 +68,13 @@ def _ask_onward(question: ItemDetail) -> bool:
     )
 
 
-def write_mark(app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None) -> None:
+def write_mark(
+    app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None, onward: bool | None
+) -> None:
     """Send a verdict, and print the result."""
+    onward = _ask_onward(app, item, reply_to) if onward is None else onward
     text, seen = _text_with_versions(app, item, words) if words else ("", ())
-    request = CommentRequest(text, reply_to, mark=mark, base=seen)
+    request = CommentRequest(text, reply_to, mark=mark, base=seen, onward=onward)
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), mark.replace("-", " "))
 
 

@@ -70,7 +70,7 @@ def text_given(words: Sequence[str], what: str) -> str:
     return text
 
 
-def text_from_editor(before: str = "") -> str:
+def text_from_editor(before: str = "", *, may_stay: bool = False) -> str:
     """Open $VISUAL or $EDITOR with `before`, and return what the user wrote.
 
     Raises:
@@ -84,6 +84,8 @@ def text_from_editor(before: str = "") -> str:
             status=Exit.WRONG_USAGE,
         )
     after = click.edit(before, extension=".md", require_save=True)
+    if may_stay and after == before:
+        return before
     if after is None or after == before or not after.strip():
         raise Failure("unchanged", "you changed nothing, so nothing was published")
     click.get_current_context().meta[WRITTEN] = after

@@ -8,6 +8,7 @@ from itertools import permutations
 import pytest
 
 import pkn_client
+from pkn_protocol.records.ids import parse_cid
 from tests.life.machine import Machine
 from tests.life.world import World
 from tests.support.harness import wait_for
@@ -52,3 +53,23 @@ def _ask(
     for marker in (aside, answer):
         expert.ask("POST", "items", referral, "comments", text=f"For {marker}.", onward=marker == answer)
     wait_for(f"{asker.name} to get {answer}", lambda: bool(asker.find(answer)))
+    _enclose(world, chance, referral, asked, asker, friend, expert)
+
+
+def _enclose(world: World, chance: random.Random, referral: str, asked: str, *chain: Machine) -> None:
+    """The expert previews a matching note, and may send one section. All else of it stays with her."""
+    asker, friend, expert = chain
+    title, tag, rest, part = (world.marker(chance) for _ in range(4))
+    readers, agrees = world.model.referred, chance.random() < 0.7
+    world.tell(f"{expert.name} {'sends' if agrees else 'only previews'} {part} of the note {title}")
+    text = f"# {title}\n\n## Cause\n\nWhy {asked}? For {part}, see [[{rest}]].\n\n## More\n\n{rest}"
+    note = expert.ask("POST", "items", text=text, tags=[tag], audience="private")["item"]
+    for secret in (title, tag, rest, part):
+        readers[secret] = {expert.person}
+    preview = expert.ask("POST", "items", referral, "enclosures", "preview", note=note, section="Cause")
+    if agrees:
+        readers[part] = {machine.person for machine in chain}
+        expert.ask("POST", "items", referral, "enclosures", enclosure=preview["text"])
+        wait_for(f"{asker.name} to get {part}", lambda: bool(asker.find(part)))
+    for machine in (asker, friend):
+        assert not machine.files_with(note.encode()) and not machine.files_with(parse_cid(note))

@@ -9,6 +9,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.commenting import onward_option, write_comment, write_mark
 from pkn_cli.context import App
+from pkn_cli.enclosing import introduce
 from pkn_cli.sign_offs import sign_off_options, write_sign_off
 from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
@@ -40,6 +41,13 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 @click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
 @click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
 @onward_option
+@click.option(
+    "--introduce",
+    "introduces",
+    is_flag=True,
+    help="Offer to connect with the person behind a passed-on question or answer, or accept the offer ITEM.",
+)
+@click.option("--yes", is_flag=True, help="Connect without asking.")
 @sign_off_options
 def comment(
     app: App,
@@ -54,6 +62,8 @@ def comment(
     out_of_date: bool,
     solved: bool,
     onward: bool | None,
+    introduces: bool,
+    yes: bool,
     **signing: Any,
 ) -> None:
     """Comment on an item, or reply to a comment.
@@ -75,7 +85,7 @@ def comment(
     lists who has. You sign, approve or ask for only a text that you have read, written, or named as ITEM@3.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
-    given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None}
+    given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None, "introduce": introduces}
     marks = [mark for mark, is_given in given.items() if is_given]
     if len(marks) > 1:
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
@@ -83,8 +93,12 @@ def comment(
         raise click.UsageError("--occurrence needs --quote")
     if write_sign_off(app, item, text, signing, has_others=bool(marks or reply_to)):
         return
-    if marks and quote is None:
+    if introduces:
+        if onward is False:
+            raise click.UsageError("--introduce and --no-onward cannot be used together")
+        introduce(app, reply_to or item, text, yes=yes)
+    elif marks and quote is None:
         mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
-        write_mark(app, item, text, mark, reply_to=reply_to)
+        write_mark(app, item, text, mark, reply_to=reply_to, onward=onward if solved else False)
     else:
         write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence, onward=onward)

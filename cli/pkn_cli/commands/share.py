@@ -27,14 +27,14 @@ from pkn_protocol.control.remarks import SHARE, ShareRequest
     help="Who sees it: trusted (the default), public, a team or a person.",
 )
 @click.option("--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
-@click.option("--onward", is_flag=True, help="Pass a question on to one person, and bring their answer back.")
+@click.option("--onward", is_flag=True, help="Pass a question on, and bring the answers back.")
 def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
     """Share a public item with your readers.
 
     They find it in their news, even if they do not know its author. A sealed item cannot be shared, because
     its author chose the readers. Undo: pkn retract with the printed reference.
 
-    A question can be passed on to a person whom you trust, if it is public or its asker has allowed that.
+    A question can be passed on to a friend, a colleague or a team, if its asker has allowed that.
     They get its words and the asker's name. If they agree, this machine copies their answer to the question,
     as your comment. For a sealed question --onward is implied.
 

@@ -22,7 +22,7 @@ from pkn_cli.output.references import (
     place_of_item,
     version_ref,
 )
-from pkn_cli.output.referrals import passing_lines
+from pkn_cli.output.referrals import conversation_lines, passing_lines
 from pkn_cli.output.sign_offs import standing_lines
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
@@ -273,7 +273,9 @@ def _thread_lines(
     for depth, comment in ordered:
         if comment.id in shown:
             yield ""
-            yield from _comment_lines(comment, min(depth, _MOST_DEPTH) * _INDENT, standing(comment, verdicts))
+            indent = min(depth, _MOST_DEPTH) * _INDENT
+            yield from _comment_lines(comment, indent, standing(comment, verdicts))
+            yield from (" " * indent + dim(line) for line in conversation_lines(comment))
             if decides and comment.suggestion is not None and comment.suggestion.state == "open":
                 yield dim(f"to accept it: {typed()} merge {item_ref(comment.id)}; or add --decline")
     if folded := [comment for comment in comments if comment.id not in shown]:

@@ -38,7 +38,11 @@ from pknd.library.recognition.corrections import Corrections
 from pknd.library.recognition.retracting import retract_dropped_parts
 from pknd.library.recognition.service import Recognition
 from pknd.library.recognition.unlinked import follow_links
-from pknd.library.referrals import Referrals
+from pknd.library.referrals.enclosures import Enclosures
+from pknd.library.referrals.introductions import Introductions
+from pknd.library.referrals.note_answers import NoteAnswers
+from pknd.library.referrals.relay import Relay
+from pknd.library.referrals.service import Referrals
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
@@ -138,6 +142,9 @@ class LibraryWing:
             clock_warning=network.clocks.warning,
         )
         self.referrals: Referrals = Referrals(env, publisher, remarks, items.contents, discovering)
+        enclosures = Enclosures(env, publisher, items.contents)
+        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures)
+        self.introductions = Introductions(env, social, network, remarks, self.note_answers, enclosures)
         self.news = NewsFeed(
             env,
             people,
@@ -164,7 +171,9 @@ class LibraryWing:
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "referrals": self.referrals.run,
+            "referrals": Relay(env, publisher, enclosures).run,
+            "enclosures": enclosures.run,
+            "introductions": self.introductions.run,
             "edits": partial(self.editing.accepting.run, sync),
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
             "misread": self.misread.run,

@@ -84,7 +84,15 @@ class Comment:
     resolved: bool = field(default=False, kw_only=True)
     """The thread that this comment begins is resolved. A reply says who did that."""
     onward: bool = field(default=False, kw_only=True)
-    """This answer to a passed-on question goes back to the asker."""
+    """This answer to a passed-on question, or reply to one, goes to the other side."""
+    speaker: str | None = field(default=None, kw_only=True)
+    """The person whose words its author has passed on."""
+    reply_readers: str | None = field(default=None, kw_only=True)
+    """The people who get the user's reply with `onward`, in words. Null if no reply is passed on."""
+    enclosure: str | None = field(default=None, kw_only=True)
+    """The note that came with it, if the user has that."""
+    introduces: bool = field(default=False, kw_only=True)
+    """It offers the user an introduction."""
     through: str | None = field(default=None, kw_only=True)
     """The friend or colleague who supplied this comment with a far item."""
 

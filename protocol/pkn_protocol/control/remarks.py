@@ -29,7 +29,7 @@ class CommentRequest:
     occurrence: int | None = None
     """Counted from 1."""
     onward: bool = False
-    """This answer to a passed-on question goes back to the asker, with the user's name."""
+    """This answer to a passed-on question, or reply to one, goes to the other side, with the user's name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class TagRequest:
 class ShareRequest:
     """`audience` is trusted, public, a team or a person.
 
-    `onward` passes a question on to one person, whose answers may come back. A sealed question implies it.
+    `onward` passes a question on to a person or team, whose answers come back. A sealed question implies it.
     """
 
     audience: str = "trusted"

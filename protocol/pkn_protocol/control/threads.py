@@ -80,7 +80,7 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
     if comment.resolved:
         return "resolved"
     if comment.onward:
-        return "for the asker"
+        return "for the other side" if comment.reply_to else "for the asker"
     return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
 
 

@@ -59,7 +59,7 @@ def test_a_question_and_its_answer_pass_by_three_consents(three: Three) -> None:
     closed = do(anna, "ask", "Is the autoclave in Zanzibar?")
     assert "has not allowed" in carla.run("share", closed, "--to", "grumpy").stderr
     question = do(anna, "ask", QUESTION, "--onward")
-    assert "grumpy may know; to pass it on" in carla.run("news").stdout
+    assert 'grumpy may know (wrote "Autoclave gaskets"); to pass it on' in carla.run("news").stdout
     assert not bea.files_with(b"Why does my")
 
     referral = do(carla, "share", question, "--to", "grumpy", "--note", "She is nice.")
@@ -139,7 +139,7 @@ def test_a_question_goes_one_step_to_one_friend(three: Three) -> None:
     question, referral = pass_on(three)
     assert do(carla, "share", question, "--to", "grumpy") == referral
     for to in ("public", "trusted", "the client"):
-        assert "name one other person" in carla.run("share", question, "--to", to).stderr
+        assert "name one other friend" in carla.run("share", question, "--to", to).stderr
     assert carla.run("edit", referral, "--to", "public", "--yes").returncode == 1
     assert "has not allowed" in bea.run("share", referral, "--to", "Carla").stderr
     assert "not passed on to you" in carla.run("answer", question, "No idea.", "--onward").stderr

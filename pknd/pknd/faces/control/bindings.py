@@ -22,6 +22,7 @@ from pkn_protocol.control import (
     devices,
     discovering,
     drafts,
+    enclosures,
     exporting,
     feeds,
     folders,
@@ -198,6 +199,9 @@ def _items(router: Router, to: Services) -> None:
     bind(pages.DROP_HISTORY, to.library.items.old_versions.drop)
     bind(comments.COMMENT, to.library.items.comment)
     bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.library.remarks.comment(ref, asked)))
+    bind(enclosures.PREVIEW_ENCLOSURE, to.library.note_answers.preview)
+    bind(enclosures.ENCLOSE, lambda ref, asked: located(to.library.note_answers.send(ref, asked)))
+    bind(enclosures.INTRODUCE, lambda ref, asked: located(to.library.introductions.introduce(ref, asked)))
     bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
     bind(remarks.TAG, to.library.remarks.tag)

@@ -24,6 +24,7 @@ from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
 from pknd.faces.web.news import feeds, home, inbox, notifications, watching
 from pknd.faces.web.pages import (
+    enclosures,
     linked_texts,
     reading,
     remarks,
@@ -100,6 +101,7 @@ def all_routes() -> list[web.RouteDef]:
         suggestions,
         preview,
         remarks,
+        enclosures,
         unsent_comments,
         margin,
         sign_offs,

@@ -12,7 +12,6 @@ from unicodedata import category
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.references import split_version
-from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
@@ -26,6 +25,7 @@ from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Shar
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
 from pkn_protocol.records.recognised import is_part
 from pkn_protocol.records.referrals import ANSWER_BYTES, referral_in
+from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_reason
@@ -43,9 +43,10 @@ from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.premises import Overtaken, goes_on
-from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.publisher import Made, Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
+from pknd.library.remarks.onward import onward_notices, other_side
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.resolving import first_of_thread, followed, thread_marks
 from pknd.library.remarks.seen_readers import check_readers
@@ -62,11 +63,24 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.settings import ENCLOSED
 
 RATINGS = range(1, 6)
 _TITLE_CHARS = 60
 _REPEAT_MS = 60_000
 """An identical verdict within this time is taken for a double click."""
+
+
+@value_class
+class Enclosed:
+    """A signed note for one person and then its pictures, which are stored with their comment."""
+
+    versions: Sequence[Made]
+    introduces: bool = False
+
+    @property
+    def note(self) -> Cid:
+        return self.versions[0].record.id
 
 
 class Remarks:
@@ -86,66 +100,72 @@ class Remarks:
         self.quotes = quotes
         self._clock_warning = clock_warning
 
-    async def comment(self, ref: str, request: CommentRequest) -> Remark:
+    async def comment(self, ref: str, request: CommentRequest, enclosed: Enclosed | None = None) -> Remark:
         """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = checked_text(without_petnames(self._people.view, text), "comment")
 
-        def find(db: sqlite3.Connection) -> tuple[ItemState, Held, Cid]:
-            held = find_record(db, ref)
-            reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
-            if isinstance(held.record.body, Comment):
-                reply_to = reply_to or held
-                held = find_item(db, cid_text(held.record.item_id))
-            elif not isinstance(held.record.body, Item):
-                held = find_item(db, ref)
-            # A reply is written for the readers of the comment that it answers.
-            is_earlier = (
-                reply_to is not None and present_id(db, reply_to.record.item_id) == held.record.item_id
+        state, held, about = await self._env.store.read(partial(self.subject, ref=ref, request=request))
+        if request.quote is not None and (request.mark is not None or about != held.record.id):
+            raise DomainError(ErrorCode.BAD_REQUEST, "a reply or a mark has no quote", "leave the quote out")
+        body = Comment(about, text)
+        if request.onward:
+            other = await self._env.store.read(
+                partial(other_side, me=self._env.keys.author, question=held.record, about=about)
             )
-            self._check_readers(db, ref, reply_to if reply_to and is_earlier else held, request.base)
-            state = state_of(db, held.record.item_id)
-            if reply_to is None:
-                return state, held, held.record.id
-            if not isinstance(reply_to.record.body, Comment) or reply_to.record.item != held.record.item_id:
-                raise DomainError(
-                    ErrorCode.CONFLICT,
-                    f"{request.reply_to!r} is not a comment on {_called(held)}",
-                    NextStep(Step.SHOW_ITEM, {"item": ref}),
+            if other is None:
+                message = (
+                    f"{_called(held)} was not passed on to you, and this is no reply to a passed-on answer"
                 )
-            return state, held, name_of(reply_to.record)
+                raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary comment")
+            body = replace(body, onward=other.readers is not None)
+        if enclosed:
+            body = replace(body, encloses=enclosed.note, introduces=enclosed.introduces)
+        if request.mark in THREAD_MARKS:
+            return await self._resolve(state, held, Comment(about, text, mark=request.mark))
+        if request.mark is None and request.quote is None:
+            return await self._write(state, held, "comment", body, enclosed=enclosed)
+        base, store = request.base, self._env.store
+        if not base and split_version(ref)[1] is None:
+            joined = await store.read(lambda db: merged_text(db, store.files, held))
+            base = tuple(map(cid_text, joined.ids)) if joined else ()
+        if request.mark is not None:
+            return await self._mark(state, held, body, request.mark, base)
+        read = await store.read(lambda db: _versions_read(db, held, base))
+        return await self._write(
+            state, held, "comment", replace(body, quote=await self.quotes.take(read, request))
+        )
 
-        state, held, about = await self._env.store.read(find)
+    def subject(
+        self, db: sqlite3.Connection, ref: str, request: CommentRequest
+    ) -> tuple[ItemState, Held, Cid]:
+        """Find the item that a comment is on, and the id of the version or comment that it is about."""
+        held = find_record(db, ref)
+        reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
+        if isinstance(held.record.body, Comment):
+            reply_to = reply_to or held
+            held = find_item(db, cid_text(held.record.item_id))
+        elif not isinstance(held.record.body, Item):
+            held = find_item(db, ref)
         if request.answer and held.record.kind != "question":
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{_called(held)} is a {held.record.kind}, not a question",
                 NextStep(Step.COMMENT, {"item": ref}),
             )
-        if request.quote is not None and (request.mark is not None or about != held.record.id):
-            raise DomainError(ErrorCode.BAD_REQUEST, "a reply or a mark has no quote", "leave the quote out")
-        if request.onward and (
-            referral_in(held.record) is None or held.record.author == self._env.keys.author
-        ):
-            message = f"{_called(held)} was not passed on to you, so there is no asker behind it"
-            raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary answer")
-        if request.mark in THREAD_MARKS:
-            return await self._resolve(state, held, Comment(about, text, mark=request.mark))
-        if request.mark is None and request.quote is None:
-            return await self._write(state, held, "comment", Comment(about, text, onward=request.onward))
-        base, store = request.base, self._env.store
-        if not base and split_version(ref)[1] is None:
-            joined = await store.read(lambda db: merged_text(db, store.files, held))
-            base = tuple(map(cid_text, joined.ids)) if joined else ()
-        if request.mark is not None:
-            return await self._mark(state, held, Comment(about, text), request.mark, base)
-        read = await store.read(lambda db: _versions_read(db, held, base))
-        return await self._write(
-            state,
-            held,
-            "comment",
-            Comment(about, text, quote=await self.quotes.take(read, request), onward=request.onward),
-        )
+        # A reply is written for the readers of the comment that it answers.
+        is_earlier = reply_to is not None and present_id(db, reply_to.record.item_id) == held.record.item_id
+        self._check_readers(db, ref, reply_to if reply_to and is_earlier else held, request.base)
+        state = state_of(db, held.record.item_id)
+        if reply_to is None:
+            return state, held, held.record.id
+        if not isinstance(reply_to.record.body, Comment) or reply_to.record.item != held.record.item_id:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{request.reply_to!r} is not a comment on {_called(held)}",
+                NextStep(Step.SHOW_ITEM, {"item": ref}),
+            )
+        return state, held, name_of(reply_to.record)
 
     async def _resolve(self, state: ItemState, held: Held, body: Comment) -> Remark:
         """Post the reply that resolves a thread, or reopens it."""
@@ -338,6 +358,7 @@ class Remarks:
         *,
         earlier: Record | None = None,
         audience: str | None = None,
+        enclosed: Enclosed | None = None,
     ) -> Remark:
         readers = audience
         if readers is None:
@@ -387,8 +408,10 @@ class Remarks:
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises
         )
+        if enclosed:
+            draft = replace(draft, along=partial(ENCLOSED.of(enclosed.note).put, value=state.item))
         try:
-            [(record, _)] = await self._publisher.commit([draft])
+            [(record, _)] = await self._publisher.commit([*(enclosed.versions if enclosed else ()), draft])
         except Overtaken:
             if kind != "share":
                 await self._env.store.read(
@@ -397,8 +420,16 @@ class Remarks:
             raise
         told = self.told(record, held)
         if isinstance(body, Comment):
-            check = partial(comment_warnings, view=self._people.view, about=held.record, text=own_words(body))
-            told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
+            view, words = self._people.view, own_words(body)
+            # An enclosure is meant to have fewer readers than its comment.
+            words = words.replace(f"(pkn:{cid_text(body.encloses)})", "") if body.encloses else words
+            notes = await self._env.store.read(
+                lambda db: (
+                    onward_notices(db, view, held.record, record)
+                    + comment_warnings(db, view, held.record, words)
+                )
+            )
+            warnings = notes + warnings
         return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
@@ -419,13 +450,7 @@ class Remarks:
         is_passed_on = (
             author is not None and author == about.record.author and about.record.audience is not None
         )
-        if is_passed_on and (referral := referral_in(about.record)) and isinstance(record.body, Comment):
-            friend, is_passed_on = view.name(about.record.author)[0], False
-            readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
-            text = f"{friend}'s computer passes your answer on, with your name, to {readers}"
-            warnings.append(
-                text if record.body.onward else f"{friend} gets it, and {referral.asker} does not"
-            )
+        is_passed_on &= referral_in(about.record) is None
         if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
             text = f"{view.name(author)[0]} gets it, and passes it on with your name to the page's readers"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))

@@ -21,6 +21,7 @@ from pkn_protocol.records.quotes import is_resolved, own_words
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.remarks.erased_quotes import QuoteFilter
+from pknd.library.remarks.onward import other_side
 from pknd.library.remarks.quotes import in_reply
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
@@ -35,7 +36,7 @@ from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of
 
 
@@ -76,6 +77,11 @@ def comments_of(
         is_reply = about in answered and about != record.item
         voucher = view.introducers.get(author)
         text = as_written(db, record, record.body.text) if author == view.me else record.body.text
+        question = current_version(db, record.item_id) if record.body.speaker else None
+        other = other_side(db, view.me, question.record, record.id) if question else None
+        readers = other.readers if other and other.go_between == author else None
+        note = current_version(db, record.body.encloses) if record.body.encloses else None
+        enclosure = cid_text(note.record.item_id) if note and note.record.author == author else None
         comment = Comment(
             cid_text(name),
             *called[author],
@@ -93,6 +99,10 @@ def comments_of(
             quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
             onward=record.body.onward,
+            speaker=record.body.speaker,
+            reply_readers=readers,
+            enclosure=enclosure,
+            introduces=record.body.introduces and bool(enclosure and readers),
             through=through if copy and copy.covers(record) else None,
         )
         shown.append(comment)

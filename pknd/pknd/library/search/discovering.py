@@ -14,7 +14,6 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
-from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
@@ -30,6 +29,7 @@ from pknd.library.search.query_filters import interpret_request
 from pknd.library.search.recent_hits import RecentHits
 from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import Understood
+from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -157,9 +157,6 @@ class Discovering:
             is_close and may_pass_on(record, record.author) and bool(self.answering(db, question, own=False))
         )
 
-    def knowing(self, db: sqlite3.Connection, question: Held) -> list[AuthorId]:
-        return list(dict.fromkeys(note.author for note in self.answering(db, question, own=False)))
-
     def answering(self, db: sqlite3.Connection, question: Held, *, own: bool) -> list[Record]:
         """List the notes that may answer a question, the best first.
 
@@ -172,7 +169,8 @@ class Discovering:
 
         def version_of(note: Held) -> Record | None:
             if own:
-                return note.record if _may_send(db, note.record, view.me) else None
+                is_text = note.record.kind in ("note", "page")
+                return note.record if is_text and is_own_work(db, note.record.item_id, view.me) else None
             written = (folder_moves(db, note.record.id)[-1], get(db, note.record.item_id))
             return next((held.record for held in written if held and held.record.author in people), None)
 
@@ -206,16 +204,6 @@ def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleV
         for writer in _writers(db, hit.held, view) if shows_knowledge(hit.held.record) else ():
             best.setdefault((writer, hit.held.record.item_id), hit)
     return experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
-
-
-def _may_send(db: sqlite3.Connection, note: Record, me: AuthorId) -> bool:
-    """Tell whether a note is the user's own text: no team's page, and no cutting of one or of others."""
-    source = body_of(note).derived_from
-    origin = note if source is None else (held.record if (held := get(db, source)) else None)
-    return note.kind in ("note", "page") and all(
-        text and not name_in(text.audience or "") and owner_of(db, text.item_id) == me
-        for text in (note, origin)
-    )
 
 
 def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> int:

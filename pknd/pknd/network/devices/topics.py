@@ -24,7 +24,7 @@ from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, TEAM_OF_TWO
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -152,6 +152,14 @@ def _read_searches(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 def _write_searches(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     ASKS_TEAM.of(name).put(db, value == b"on")
+
+
+def _read_pairs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return dict.fromkeys(TEAM_OF_TWO.members(db), b"1")
+
+
+def _write_pair(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    TEAM_OF_TWO.of(name).put(db, True)
 
 
 def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -336,6 +344,7 @@ TOPICS: Mapping[str, Topic] = {
     "chosen": Topic(_read_chosen, _write_chosen),
     "circle": Topic(_read_choices, _write_choice),
     "searches": Topic(_read_searches, _write_searches),
+    "pair": Topic(_read_pairs, _write_pair),
     "continued": Topic(_read_roots, _write_root, can_unset=True),
     "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),

@@ -107,6 +107,7 @@ class RosterMembership:
             invitation_act(one)
             for one in saved_invitations(db, own=True)
             if one.circle == self.circle.id
+            and one.person is None
             and one.content.expires > now
             and not self.is_suspended(db, me, one)
         ]

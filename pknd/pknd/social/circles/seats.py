@@ -16,7 +16,8 @@ from pknd.social.circles.team_membership import Decision, invitation_act
 from pknd.social.trust.member_names import unused_name
 from pknd.social.trust.view import is_in
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
+from pknd.storage.store.settings import OFFERED_TEAM
+from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
 
@@ -54,7 +55,7 @@ def admit_guest(
     # Release 0.3 can make a link into a section.
     if circle is None or followed_team(circle):
         return JoinState.UNKNOWN, None
-    made_here = (one for one in saved_invitations(db, own=True) if one.circle == audience)
+    made_here = [link for link in saved_invitations(db, own=True) if link.circle == audience]
     saved = next((one for one in made_here if invitation_act(one).key == key), None)
     members, is_admin = membership(circle), _is_admin(db, me, circle)
     state = members.shared_invitation(db, env, key, saved)
@@ -75,6 +76,9 @@ def admit_guest(
     if needs_admin(circle, guest):
         note_request(db, circle, guest)
         return JoinState.NOT_NOW, None
+    is_offer = saved in made_here[:1] and OFFERED_TEAM.of(audience).exists(db)
+    if is_offer and not note_joined(db, made_here[0].number, guest, name, env.now()):
+        return JoinState.USED, None
     name = circle.names.get(guest) or unused_name(circle, name)
     return members.admit(db, env, Add(guest, name, role=role_by_link(circle, key, guest)))
 

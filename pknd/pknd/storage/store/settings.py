@@ -93,6 +93,9 @@ SPARE_AT_CUT = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes wh
 # Circles
 CIRCLE_CHOICE = Setting("circle:", _flag(b"in"))  # by circle: whether the user wants to be in it
 ASKS_TEAM = Setting("searches:", _flag(b"1"))  # by team: whether the user's queries go to its members
+TEAM_OF_TWO = Setting("pair:", _flag(b"1"))  # by team: an introduction made it
+OFFERED_TEAM = Setting("offered:", BYTES)  # by such a team, until its offer ends: the offer's enclosure
+ACCEPTED_OFFER = Setting("accepted-offer:", _flag(b"1"))  # by a link's pin: it came as an introduction
 CONTINUED = Setting("continued:", BYTES)  # by circle: the root that the user follows
 ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered the offer to continue
 COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
@@ -117,6 +120,7 @@ NOTIFIED = Setting("notified:", CBOR)  # by screen: hashes of the inbox entries 
 WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
 COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by referral and version: the version, once passed back
 DELETED_ANSWER = Setting("deleted-answer:", BYTES)  # by name, empty: a person deleted its copy
+ENCLOSED = Setting("enclosed:", BYTES)  # by an enclosure that this device stored: its comment's item
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 

@@ -13,10 +13,12 @@ from pknd.social.trust.own_circles import PRIVATE
 async def usual_readers(request: web.Request, asked: str = "") -> str:
     """Choose the readers by `asked` from the address, else by the tree that this browser showed last."""
     face = request.app[FACE]
-    teams = face.library.collections.teams()
+    teams = list(face.library.collections.teams())
     names = {name: name not in one.read_only for one in teams for name in (one.name, *one.sections)}
     default = await face.social.settings.setting("default_audience")
     is_chosen = default.source is not SettingSource.DEFAULT
+    pairs = await face.library.introductions.team_names()
+    teams = [team for team in teams if team.name not in pairs]
     opened = request.app[OPEN].get(request[COOKIE])
     shown = opened.branch[0][0] if opened is not None and opened.branch else None
     # An address may come from anywhere, so it cannot make a text public.
@@ -25,7 +27,7 @@ async def usual_readers(request: web.Request, asked: str = "") -> str:
     elif not teams or (is_chosen and default.value not in names):
         wanted = default.value
     elif shown is not None and shown.circle in names and not asked:
-        wanted = shown.circle
+        wanted = PRIVATE if shown.circle in pairs else shown.circle
     elif is_chosen or asked or (await face.speakers()).trusted:
         wanted = default.value
     else:

@@ -9,9 +9,8 @@ from typing import Any
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.news import News, NewsReason
-from pkn_protocol.control.people import Trust
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.status import NEWER_RELEASE
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -22,8 +21,6 @@ from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, field, go_to
 
 _NEWS_LINES = 12
 _LATELY, _QUESTIONS = 5, 3
-_ALIKE = 3
-"""An own note is named below a question if it is among so many that are most like it."""
 _NUMBER_CHARS = 16
 
 
@@ -56,7 +53,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
         looked=news.looked,
         left=news.left,
         unseen=news,
-        questions=[(one, await _own_note_on(face, one), await _passing(face, one)) for one in questions],
+        questions=[(question, await _passing(face, question)) for question in questions],
         digest=_digest(news, questions, undelivered),
         undelivered=undelivered,
         circles=await face.circles(counted=True),
@@ -102,11 +99,6 @@ async def _seen(request: web.Request) -> web.StreamResponse:
 async def _questions(face: Face) -> list[ItemSummary]:
     asked = await face.library.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
     return [question for question in asked.items if question.trust is not Trust.SELF][:_QUESTIONS]
-
-
-async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
-    alike = await face.library.discovering.related(question.id, limit=_ALIKE)
-    return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
 
 
 async def _passing(face: Face, question: ItemSummary) -> Passing | None:

@@ -170,6 +170,7 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         reply_to=field(fields, "answer") or None,
         mark=field(fields, "mark"),
         base=tuple(field(fields, "base").split()),
+        onward=field(fields, "onward") == "yes",
     )
     try:
         written = await face.library.remarks.comment(request.match_info["item"], wanted)
@@ -179,7 +180,7 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
     except Overtaken as error:
         return _overtaken(request, error, wanted.text)
-    return go_to(f"/items/{written.item}")
+    return face.saved(request, f"/items/{written.item}", written.warnings if wanted.reply_to else ())
 
 
 async def _unconfirmed(request: web.Request) -> web.StreamResponse:

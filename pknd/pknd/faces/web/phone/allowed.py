@@ -25,7 +25,7 @@ _FORMS = (
     "/write",
     "/watched",
     *("/move", "/folder/new", "/folder/trash"),
-    *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask")),
+    *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask", "enclose")),
 )
 _ACTS = (
     *("/complete/mentions", "/items/{item}/passages", "/items/{item}/quotable", "/items/{item}/unsent"),

@@ -10,6 +10,7 @@ from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.settings import ACCEPTED_OFFER, ASKS_TEAM, TEAM_OF_TWO
 
 _MOST_TOLD = 10
 
@@ -81,13 +82,23 @@ def note_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str
 
 def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
     """List the invitations by which a person joined after a time (ms), the latest first."""
-    query = f"SELECT {_COLUMNS} FROM invitation WHERE joined > ? ORDER BY joined DESC LIMIT ?"  # noqa: S608
+    told = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
+    query = f"SELECT {_COLUMNS} FROM invitation WHERE {told} ORDER BY joined DESC LIMIT ?"  # noqa: S608
     return [_saved(row) for row in db.execute(query, (after, _MOST_TOLD))]
 
 
 def note_circle(db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None) -> None:
     """Note the circle of an invitation link."""
     db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
+    if (saved := find_invitation(db, number)) and (offer := ACCEPTED_OFFER.of(saved.content.pin)).exists(db):
+        offer.remove(db)
+        note_team_of_two(db, circle)
+
+
+def note_team_of_two(db: sqlite3.Connection, circle: str) -> None:
+    """Note that an introduction made a team. The user's queries do not go there."""
+    TEAM_OF_TWO.of(circle).put(db, True)
+    ASKS_TEAM.of(circle).put(db, False)
 
 
 def note_proved(db: sqlite3.Connection, number: int) -> None:

@@ -1,0 +1,91 @@
+"""The preview of an answer with a note, and the question before an introduction."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+
+from pkn_protocol.control.enclosures import EncloseRequest, IntroduceRequest, PreviewRequest
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
+from pknd.faces.web.editors.preview import preview_of
+from pknd.faces.web.face import FACE, field
+from pknd.library.publishing.uploads import with_ids
+from pknd.social.trust.own_circles import PRIVATE
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/enclose", _show_note),
+        web.post("/items/{item}/enclose", _enclose),
+        web.post("/items/{item}/introduce", _introduce),
+    ]
+
+
+async def _show_note(request: web.Request) -> web.StreamResponse:
+    return await _preview(request, PreviewRequest(request.query.get("note", "").strip()))
+
+
+async def _enclose(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    words, problem = field(fields, "text"), ""
+    text, shown = (field(fields, name).replace("\r\n", "\n") for name in ("enclosure", "shown"))
+    if (section := field(fields, "section").strip()) or text != shown:
+        problem = "nothing was sent yet: look at the changed copy first" if field(fields, "send") else ""
+    elif field(fields, "send"):
+        try:
+            sent = await face.library.note_answers.send(
+                request.match_info["item"], EncloseRequest(text, words)
+            )
+            return face.saved(request, f"/items/{sent.item}", sent.warnings)
+        except DomainError as error:
+            problem = error.line()
+    try:
+        return await _preview(request, PreviewRequest(text=text, section=section or None), words, problem)
+    except DomainError as error:
+        # The user's cuts and words outlast a refusal.
+        return face.render(
+            request, "enclose.html", status=409, preview=None, text=text, words=words, problem=error.line()
+        )
+
+
+async def _preview(
+    request: web.Request, wanted: PreviewRequest, words: str = "", problem: str = ""
+) -> web.Response:
+    face = request.app[FACE]
+    preview = await face.library.note_answers.preview(request.match_info["item"], wanted)
+    text = await asyncio.to_thread(
+        with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
+    )
+    rendered = await preview_of(face, {"text": text, "to": PRIVATE})
+    return face.render(
+        request,
+        "enclose.html",
+        preview=preview,
+        rendered=rendered.text,
+        text=preview.text,
+        words=words,
+        problem=problem,
+    )
+
+
+async def _introduce(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    wanted = IntroduceRequest(field(fields, "text").strip(), field(fields, "sure") == "yes")
+    try:
+        sent = await face.library.introductions.introduce(request.match_info["item"], wanted)
+    except DomainError as error:
+        if error.code != ErrorCode.UNCONFIRMED:
+            raise
+        return face.render(
+            request,
+            "introduce.html",
+            ref=request.match_info["item"],
+            terms=error.message,
+            back=field(fields, "back"),
+            accepts=bool(field(fields, "accepts")),
+        )
+    return face.saved(request, f"/items/{sent.item}", sent.warnings)

@@ -1,0 +1,70 @@
+"""The person behind a go-between, who gets a copy of the comments that the user sends onward."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.referrals import Passing
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.referrals import MOST_ANSWERS, PASSED_ON, referral_in
+from pkn_protocol.values import value_class
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.remarks import name_of, own_remarks, times_of
+from pknd.storage.store.records.states import owner_of
+
+
+@value_class
+class OtherSide:
+    go_between: AuthorId
+    name: str
+    readers: str | None
+    """All who read a copy, in words. None if the go-between's program copies nothing this way."""
+    relays: bool
+    """The go-between's program copies enclosures."""
+
+
+def other_side(db: sqlite3.Connection, me: AuthorId, question: Record, about: Cid) -> OtherSide | None:
+    """Find the other side for a comment on a question, or for a reply to its comment `about`."""
+    if question.kind != "question" or not isinstance(item := question.body, Item):
+        return None
+    owner = owner_of(db, question.item_id) or question.author
+    if referral := referral_in(question):
+        readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
+        return None if owner == me else OtherSide(owner, referral.asker, readers, item.relays)
+    parent = get(db, about)
+    if parent is None or not isinstance(copy := parent.record.body, Comment) or copy.mark != PASSED_ON:
+        return None
+    if not copy.speaker or owner != me:
+        return OtherSide(parent.record.author, copy.speaker or "the answer's writer", None, False)
+    team = " (and their team, if that was asked)" if item.relays else ""
+    return OtherSide(parent.record.author, copy.speaker, copy.speaker + team, True)
+
+
+def onward_comments(db: sqlite3.Connection, item: Cid, writer: AuthorId) -> dict[Cid, Record]:
+    """Map the names of a person's first comments for the other side to their current versions."""
+    shown = (held.record for held in reversed(own_remarks(db, item, "comment", writer)) if held.shown)
+    found = {name_of(said): said for said in shown if isinstance(said.body, Comment) and said.body.onward}
+    # An edit must not move a comment behind the limit.
+    written = times_of(db, list(found))
+    names = sorted(found, key=lambda name: (written.get(name, found[name].time), name))
+    return {name: found[name] for name in names[:MOST_ANSWERS]}
+
+
+def onward_notices(
+    db: sqlite3.Connection, view: PeopleView, question: Record, said: Record
+) -> tuple[str, ...]:
+    """Say whether the other side gets a comment that the user has just written."""
+    if not isinstance(said.body, Comment) or not (
+        other := other_side(db, view.me, question, said.body.about)
+    ):
+        return ()
+    if other.go_between == view.me:
+        return (f"{other.name} does not get it",)
+    friend = view.name(other.go_between)[0]
+    if not said.body.onward:
+        return (f"{friend} gets it, and {other.name} does not",)
+    if name_of(said) not in onward_comments(db, said.item_id, view.me):
+        return (f"{other.name} does not get it: {friend} passes on only your first {MOST_ANSWERS} comments",)
+    return (f"{friend}'s computer passes your words on, with your name, to {other.readers}",)

@@ -1,0 +1,33 @@
+"""The test of whether a text is the user's alone, so that they may hand out a copy."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.states import current_version, owner_of
+from pknd.storage.store.records.version_list import writers_of
+
+_MOST_CUTTINGS = 8
+
+
+def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
+    """Tell whether an item is no team's or other person's, and no cutting of such a one."""
+    held = current_version(db, item)
+    for _ in range(_MOST_CUTTINGS):
+        if held is None or not isinstance(body := held.record.body, Item):
+            return False
+        item, audience = held.record.item_id, held.record.audience
+        if (
+            body.feed
+            or owner_of(db, item) != me
+            or (audience and (name_in(audience) or writers_of(db, item) != [me]))
+        ):
+            return False
+        if body.derived_from is None:
+            return True
+        held = get(db, body.derived_from)
+    return False

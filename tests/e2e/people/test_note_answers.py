@@ -1,0 +1,335 @@
+"""Bea answers Anna with a private note. Carla is Anna's friend and Bea's colleague, and nothing is public."""
+
+import re
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import expect
+
+import pkn_client
+from pkn_protocol.control.enclosures import ENCLOSE, EncloseRequest
+from pkn_protocol.control.items import EDIT, PUBLISH, EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Comment
+from pknd.library.publishing.gate import UnsignedRecord
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.photos import photo
+from tests.support.released import ReleasedNode
+
+NAMES = ("Anna", "Carla", "Bea")
+QUESTION = "Why does my kettle trip the fuse?"
+NOTE = """---
+tags: [landlady]
+---
+# Repair log
+
+## Kettle
+
+A kettle trips the fuse when its element leaks. Use a megohmmeter. %%overcharged%%
+
+![The element](Meyerbeer.jpg) See [[Quarrels]].
+
+## Oven
+
+The thermostat sticks.
+"""
+BEHIND = (b"landlady", b"overcharged", b"Meyerbeer", b"Quarrels", b"unbearable")
+
+
+def arrange(folder, anna, carla, bea):
+    anna.pkn("join", carla.pkn("invite")["invitation"])
+    carla.pkn("team", "new", "works")
+    bea.pkn("join", carla.pkn("invite", "--team", "works")["invitation"])
+    (notes := folder / "notes").mkdir()
+    (notes / "Repair.md").write_text(NOTE)
+    (notes / "Quarrels.md").write_text("# Quarrels\n\nThe neighbour is unbearable.\n")
+    (notes / "Meyerbeer.jpg").write_bytes(photo("JPEG"))
+    bea.pkn("import", str(notes), "--to", "private", "--yes")
+    bea.publish("# Office kitchen\n\nI mended the kettle that tripped the fuse.", "--to", "works")
+    wait_for("Bea's page", lambda: bool(carla.titles("kitchen", "--local")))
+
+
+@pytest.fixture
+def three(tmp_path):
+    nodes = [InsideNode(name, tmp_path) for name in NAMES]
+    with running(*nodes):
+        arrange(tmp_path, *nodes)
+        yield nodes
+
+
+def do(node, *words):
+    reply = node.pkn(*words)
+    settle()
+    return reply.get("id")
+
+
+def pass_on(three, to="Bea"):
+    question = do(three[0], "ask", QUESTION, "--onward")
+    return question, do(three[1], "share", question, "--to", to, "--onward")
+
+
+def said(node, item, words):
+    return next((comment for comment in node.pkn("show", item)["comments"] if words in comment["text"]), None)
+
+
+def linked(text):
+    return re.findall(r"pkn:(\w+)", text)[0]
+
+
+def teams(node):
+    return {team["name"]: team for team in node.pkn("team")["circles"]}
+
+
+def test_a_private_note_answers_and_the_conversation_goes_on(three, tmp_path):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    assert 'your note "Repair log" may answer it' in bea.run("news").stdout
+    preview = bea.run("answer", referral, "--with", "Repair log")
+    assert (
+        preview.returncode == 1
+        and "megohmmeter" in preview.stderr
+        and "Only Anna and Carla" in preview.stderr
+    )
+    settle()
+    assert not carla.files_with(b"Repair log")
+
+    answer = do(
+        bea, "answer", referral, "This helpd.", "--with", "Repair log", "--section", "kettle", "--yes"
+    )
+    copy = said(anna, question, "This helpd")
+    text = anna.pkn("show", copy["enclosure"])["text"]
+    assert "megohmmeter" in text and text.endswith("*Written by Bea.*")
+    anna.pkn("get", linked(text), "-o", str(got := tmp_path / "got.jpg"))
+    assert 100 < len(got.read_bytes()) < len(photo("JPEG"))
+    assert not [
+        word
+        for word in (*BEHIND, b"thermostat", b"Repair log")
+        if anna.files_with(word) or carla.files_with(word)
+    ]
+
+    assert "Bea does not" in anna.run("comment", copy["id"], "Is she dependable?").stderr
+    back = do(anna, "comment", copy["id"], "How many ohms?", "--onward")
+    assert said(bea, referral, "Anna replies: How many")["reply_to"] == answer
+    do(bea, "comment", said(bea, referral, "ohms")["id"], "Two million.", "--onward")
+    assert said(anna, question, "Two million")["reply_to"] == back
+    bea.control.call(
+        EDIT.of(answer), EditRequest(text=said(bea, referral, "helpd")["text"].replace("helpd", "helped"))
+    )
+    settle()
+    edited = said(anna, question, "This helped")
+    assert (edited["id"], linked(edited["text"])) == (copy["id"], copy["enclosure"])
+    do(anna, "comment", copy["id"], "Thanks!", "--solved", "--onward")
+    assert "solved" in said(bea, referral, "Thanks!")["text"] and "Thanks!" in bea.run("news").stdout
+    assert not bea.files_with(b"dependable")
+
+    do(bea, "retract", answer, "--yes")
+    for node in (anna, carla):
+        assert {item["title"] for item in node.pkn("list")["items"]} <= {QUESTION, "Office kitchen"}
+    assert bea.titles("megohmmeter", "--local") == ["Repair log"]
+
+
+@pytest.mark.slow
+def test_a_team_is_asked_with_consent_and_reads_no_enclosure(three, tmp_path):
+    anna, carla, bea = three
+    with running(chris := InsideNode("Chris", tmp_path)):
+        do(chris, "join", carla.pkn("invite", "--team", "works")["invitation"])
+        old = anna.control.call(PUBLISH, PublishRequest(text="Why?", kind=Kind.QUESTION, onward=True))
+        settle()
+        assert (
+            "not allowed passing this question on to a team"
+            in carla.run("share", old.id, "--to", "works").stderr
+        )
+        question, referral = pass_on(three, "works")
+        do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--yes")
+        do(chris, "answer", referral, "An amateur.")
+        do(chris, "answer", referral, "Descale it.", "--onward")
+        assert [comment["speaker"] for comment in anna.pkn("show", question)["comments"]] == ["Bea", "Chris"]
+        do(anna, "comment", said(anna, question, "Try this")["id"], "--introduce", "--yes")
+        offer = said(bea, referral, "connect")
+        assert (
+            offer["introduces"] and chris.run("comment", offer["id"], "--introduce", "--yes").returncode == 1
+        )
+        assert anna.titles("megohmmeter", "--local") and not chris.files_with(b"megohmmeter")
+        do(anna, "retract", question, "--yes")
+        assert not anna.titles("megohmmeter", "--local") and not carla.titles("megohmmeter", "--local")
+        assert chris.run("show", referral).returncode == 1 and not teams(anna)
+
+
+@pytest.mark.slow
+def test_two_people_online_at_a_time_suffice(three, tmp_path):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    anna.stop()
+    carla.stop()
+    do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--yes")
+    do(bea, "comment", said(bea, referral, "Try this")["id"], "Unplug it first.", "--onward")
+    do(carla.start(), "connect", bea.address)
+    bea.stop()
+    do(anna.start(), "connect", carla.address)
+    copy = said(anna, question, "Try this")
+    assert said(anna, question, "Unplug")["reply_to"] == copy["id"]
+    anna.pkn("get", linked(anna.pkn("show", copy["enclosure"])["text"]), "-o", str(tmp_path / "got.jpg"))
+    do(bea.start(), "connect", carla.address)
+    do(bea, "retract", said(bea, referral, "Try this")["enclosure"], "--yes")
+    assert said(anna, question, "Try this")["enclosure"] is None
+
+
+@pytest.mark.slow
+def test_only_a_previewed_text_of_ones_own_goes(three):
+    anna, carla, bea = three
+    question = do(carla, "ask", QUESTION, "--to", "works")
+    letter = carla.publish("# Letter\n\nBetween us.", "--to", "Bea")
+    settle()
+    cutting = bea.pkn("cut", letter, "-", text="Between us.")["id"]
+    for note in ("Office kitchen", letter, cutting, bea.pkn("cut", cutting, "-", text="Between")["id"]):
+        assert "another person's words" in bea.run("answer", question, "--with", note, "--yes").stderr
+    with pytest.raises(pkn_client.Error, match="differ from the preview"):
+        bea.control.call(ENCLOSE.of(question), EncloseRequest("See [[Quarrels]]."))
+    assert bea.run("answer", question, "x" * 9000, "--with", "Repair log", "--yes").returncode == 1
+    assert bea.titles("megohmmeter", "--local") == ["Repair log"]
+    do(bea, "answer", question, "--with", "Repair log", "--yes")
+    assert "megohmmeter" in carla.pkn("show", said(carla, question, "A note for Carla")["enclosure"])["text"]
+    assert not anna.files_with(b"megohmmeter")
+
+
+@pytest.mark.slow
+def test_a_go_between_copies_only_what_the_writer_sealed_for_her(three):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    diary, item = parse_cid(carla.publish("# Diary\n\nZanzibar.", "--to", "private")), parse_cid(referral)
+    forged = UnsignedRecord(
+        "comment", carla.id, item, body=Comment(item, "Look.", onward=True, encloses=diary), premises=()
+    )
+    Background.current().run(bea.inside.daemon.library.publisher.commit([forged]))
+    do(bea, "answer", referral, "Descale it.", "--onward")
+    assert said(carla, referral, "Look.") and said(anna, question, "Descale")
+    assert not anna.files_with(b"Zanzibar")
+
+
+@pytest.mark.slow
+def test_an_introduction_admits_one_person_and_gives_no_trust_or_queries(three):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    assert "key and address" in bea.run("comment", referral, "--introduce").stderr
+    assert set(teams(bea)) == {"works"}
+    do(bea, "retract", do(bea, "comment", referral, "--introduce", "--yes"), "--yes")
+    assert set(teams(bea)) == {"works"}
+    do(bea, "comment", referral, "--introduce", "--yes")
+    offer = said(anna, question, "connect")
+    assert "to accept:" in anna.run("show", question).stdout
+    do(anna, "comment", offer["id"], "--introduce", "--yes")
+    assert "else has used" in carla.run("join", anna.pkn("show", offer["enclosure"])["text"]).stderr
+    [name] = teams(anna)
+    for node, other in ((anna, bea), (bea, anna)):
+        node.publish(f"# Plans\n\nhoneymoon{node.name}")
+        node.publish(f"# Hello\n\ngreeting{node.name}", "--to", other.id)
+        settle()
+        assert other.titles(f"greeting{node.name}", "--local") and not other.files_with(
+            f"honeymoon{node.name}".encode()
+        )
+        assert teams(node)[name]["searches"] is False
+
+
+@pytest.mark.slow
+def test_an_unused_team_goes_after_seven_days(three):
+    bea = three[2]
+    do(bea, "comment", pass_on(three)[1], "--introduce", "--yes")
+    for days, expected in ((6, {"works", "Bea and Anna"}), (8, {"works"})):
+        bea.stop()
+        bea.inside.offset = days * 86_400_000
+        do(bea.start(), "status")
+        assert set(teams(bea)) == expected
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("old", NAMES)
+def test_release_0_6_takes_part_in_any_place(tmp_path, old):
+    anna, carla, bea = (
+        ReleasedNode(name, tmp_path, "0.6.0") if name == old else InsideNode(name, tmp_path) for name in NAMES
+    )
+
+    def arrived(node, item, words):
+        wait_for(words, lambda: bool(said(node, item, words)))
+        return said(node, item, words)
+
+    with running(anna, carla, bea):
+        arrange(tmp_path, anna, carla, bea)
+        if old == "Carla":
+            carla.trust(bea)
+        question = anna.pkn("ask", QUESTION, "--onward")["id"]
+        wait_for("the question", lambda: carla.run("show", question).returncode == 0)
+        referral = carla.pkn("share", question, "--to", bea.id, "--onward")["id"]
+        wait_for("the referral", lambda: bea.run("show", referral).returncode == 0)
+        bea.pkn("answer", referral, "Descale it.", "--onward")
+        copy = arrived(anna, question, "Bea answers: Descale it.")["id"]
+        if old == "Carla":
+            assert "passes no note" in bea.run("answer", referral, "--with", "Repair log", "--yes").stderr
+            assert "writer does not" in anna.run("comment", copy, "Thanks!", "--onward").stderr
+            return
+        if old == "Anna":
+            bea.pkn("answer", referral, "--with", "Repair log", "--yes")
+            text = anna.pkn("show", linked(arrived(anna, question, "A note")["text"]))["text"]
+            anna.pkn("get", linked(text), "-o", str(tmp_path / "got.jpg"))
+        host, about, guest, item = (
+            (bea, referral, anna, question) if old == "Anna" else (anna, copy, bea, referral)
+        )
+        host.pkn("comment", about, "--introduce", "--yes")
+        invitation = guest.pkn("show", linked(arrived(guest, item, "An invitation")["text"]))["text"]
+        assert guest.pkn("join", re.findall(r"PKN\w+", invitation)[0])["state"] == "joined"
+
+
+@pytest.mark.slow
+@pytest.mark.needs("chromium")
+def test_the_whole_story_in_three_browsers(three, chromium):
+    visits = [Visit(chromium, node) for node in three]
+    anna, carla, bea = (visit.page for visit in visits)
+
+    def press(page, name, role="button"):
+        page.get_by_role(role, name=name).first.click()
+
+    anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
+    press(anna, "Ask my friends", "link")
+    press(anna, "Publish for")
+    expect(carla.get_by_text("Bea may know, and wrote Office kitchen").first).to_be_visible()
+    press(carla, "Pass it on", "link")
+    press(carla, "Pass it on to Bea")
+    expect(carla.get_by_text("You passed it on to Bea")).to_be_visible()
+    settle()
+    press(bea, "Inbox", "link")
+    expect(bea.get_by_text("Your note Repair log may answer it")).to_be_visible()
+    press(bea, QUESTION, "link")
+    press(bea, "Answer with this note", "link")
+    expect(bea.locator("#copy img")).to_have_js_property("naturalWidth", 64)
+    bea.get_by_label("Keep only the section").fill("Kettle")
+    press(bea, "Send to Anna and Carla")
+    expect(bea.get_by_role("alert")).to_contain_text("Nothing was sent yet")
+    expect(bea.locator("#copy")).not_to_contain_text("thermostat")
+    press(bea, "Send to Anna and Carla")
+
+    press(anna, "A note for Anna", "link")
+    expect(anna.locator(".prose img")).to_have_js_property("naturalWidth", 64)
+    expect(anna.locator(".prose")).to_contain_text("megohmmeter")
+    anna.go_back()
+    anna.get_by_text("Reply", exact=True).click()
+    anna.get_by_label("Your reply").fill("How many ohms?")
+    press(anna, "Reply to Bea")
+    expect(bea.locator(".said", has_text="Anna replies: How many ohms?")).to_be_visible()
+    press(anna, "This solved it, tell Bea")
+    expect(bea.locator(".said", has_text="solved")).to_be_visible()
+    press(anna, "Offer to connect")
+    press(anna, "Send the offer")
+    settle()
+    press(bea, "Accept…")
+    press(bea, "Accept and connect")
+    expect(bea.get_by_text("now share the team")).to_be_visible()
+    expect(anna.locator(".said", has_text="Accepted")).to_be_visible()
+    assert not [
+        word for word in (*BEHIND, b"thermostat") if three[0].files_with(word) or three[1].files_with(word)
+    ]
+    for visit in visits:
+        visit.close()
