@@ -100,5 +100,8 @@ def no_file(path: str, hint: str = "check the path", *, what: str = "file") -> F
             "no-such-file", f"'{path}' is in a folder that you may not open", "check its permissions"
         )
     except (OSError, ValueError):
+        if path.count('"') == 1:
+            # Windows PowerShell passes '.\My Notes\' with a quote, and the further arguments in it.
+            hint = "in PowerShell, leave out the backslash at the end of the path"
         return Failure("no-such-file", f"there is no {what} '{path}'", hint)
     return Failure("no-such-file", f"'{path}' is not a regular file", hint)

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import IO, Protocol
 
@@ -19,6 +19,7 @@ from pkn_cli.service.manager import Manager, daemon_command, errors_file, instal
 from pkn_client.process import daemon_process
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
+from pkn_system.home import SOCKET_LOOK_SECONDS, TRACE_NAME
 
 # Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
 START_SECONDS = 60.0
@@ -242,7 +243,7 @@ def stop_daemon(app: App) -> Stopping | None:
         Failure: it does not end.
     """
     try:
-        stopping = app.client.call(SHUT_DOWN)
+        stopping = _ask_to_stop(app)
     except Starting:
         raise
     except NotRunning:
@@ -257,6 +258,16 @@ def stop_daemon(app: App) -> Stopping | None:
             f"end it with: {system.kill_command(pid)}",
         )
     return stopping
+
+
+def _ask_to_stop(app: App) -> Stopping:
+    """Give a daemon that has lost its socket file the time to make a new one."""
+    deadline = time.monotonic() + SOCKET_LOOK_SECONDS + 1  # noqa: TID251
+    while (app.home / TRACE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
+        with suppress(Starting):
+            return app.client.call(SHUT_DOWN)
+        time.sleep(_PAUSE_SECONDS)
+    return app.client.call(SHUT_DOWN)
 
 
 def stop_patiently(app: App) -> None:

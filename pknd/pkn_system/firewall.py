@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
+
+from pkn_protocol.control.references import PAGE_PORT
+
+_PHONE_PORT = PAGE_PORT + 1
 
 
 def opening(firewall: str, port: int) -> str:
@@ -14,11 +19,16 @@ def opening(firewall: str, port: int) -> str:
         rule = f"--add-service=mdns --add-port={port}/tcp"
         return f"sudo firewall-cmd --permanent {rule} && sudo firewall-cmd --reload"
     if firewall == "Windows":
-        # A venv's python.exe only starts the real one. An answer without an administrator left a block rule.
-        program = f'program="{Path(getattr(sys, "_base_executable", sys.executable)).resolve()}"'
+        # A venv's python.exe only starts the real one.
+        python = str(Path(getattr(sys, "_base_executable", sys.executable)).resolve())
+        program = "-Program '{}'".format(re.sub("['\u2018-\u201b]", r"\g<0>\g<0>", python))
+        # A new network is Public, so the rules hold in any, but for pkn's ports alone.
+        allow = f"New-NetFirewallRule -DisplayName pkn -Action Allow -Profile Any {program}"
+        # Windows' own question leaves rules that block, and those win.
         return (
-            f"an administrator types in cmd.exe: netsh advfirewall firewall delete rule name=all {program} & "
-            "netsh advfirewall firewall add rule name=pkn dir=in action=allow "
-            f"profile=private,domain {program}"
+            f"<# in PowerShell, as administrator #> Get-NetFirewallApplicationFilter {program} -ErrorAction "
+            "Ignore | Get-NetFirewallRule | where Action -eq Block | where Direction -eq Inbound | "
+            f"Disable-NetFirewallRule; {allow} -Protocol TCP -LocalPort {port},{_PHONE_PORT}; "
+            f"{allow} -Protocol UDP -LocalPort 5353"
         )
     return "allow incoming connections for Python in System Settings, Network, Firewall"

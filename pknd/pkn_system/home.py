@@ -11,6 +11,17 @@ _OF_STORE_PYTHON = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/
 
 TRACE_NAME = "pknd.trace"
 """This file exists while the daemon runs, and stays if it ends unexpectedly."""
+FAILURE_NAME = "pknd.failure"
+"""This file says why the last run gave up, until the next start."""
+SOCKET_LOOK_SECONDS = 5.0
+"""The daemon replaces a deleted socket file within this time."""
+LEAST_FREE_BYTES = 500_000_000
+"""With less free space the user is warned."""
+
+
+def shows_unexpected_end(trace: Path) -> bool:
+    """Judge the trace of a daemon that no longer runs. It has stacks only after a crash."""
+    return trace.exists() and (system.announces_logout or trace.stat().st_size > 0)
 
 
 def home_folder(given: str | None) -> Path:

@@ -121,6 +121,9 @@ class Privacy(ABC):
 
 
 class Processes(ABC):
+    announces_logout = True
+    """Whether a daemon gets a signal before the system ends it."""
+
     @abstractmethod
     def start_apart(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
@@ -150,6 +153,9 @@ class Processes(ABC):
     @abstractmethod
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
         """Call `handle` on the loop whenever the process is asked to end."""
+
+    def outlive_terminal(self) -> None:
+        """Go on running when the terminal of this process closes."""
 
     def ignore_interrupts(self) -> None:
         """Leave Ctrl-C to the main thread."""

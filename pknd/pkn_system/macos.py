@@ -90,7 +90,9 @@ class MacOS(Posix):
         import psutil
 
         # The kernel refuses a limit below what is mapped, and the shared libraries alone map many gigabytes.
-        super().confine(psutil.Process().memory_info().vms + memory_bytes)
+        # The allocator may also reserve 128 MiB for each core.
+        reserve = (psutil.cpu_count() or 1) * 128 * 1024**2
+        super().confine(psutil.Process().memory_info().vms + reserve + memory_bytes)
 
     def mark_as_downloaded(self, path: Path) -> None:
         import subprocess

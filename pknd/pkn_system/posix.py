@@ -104,6 +104,9 @@ class Posix(System):
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, handle, number)
 
+    def outlive_terminal(self) -> None:
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+
     def ignore_interrupts(self) -> None:
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
 

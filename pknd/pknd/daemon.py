@@ -9,7 +9,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.tasks import kept_up
+from pknd.base.tasks import STREAKS, kept_up
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serving
 from pknd.faces.wiring import FacesWing
@@ -50,6 +50,7 @@ class Daemon:
 
     async def run(self) -> None:
         """Run until stopped."""
+        STREAKS.set({})
         storage, env = self.storage, self.storage.env
         self.social = social = await open_social(storage)
         self.network = network = await open_network(storage, social)

@@ -16,14 +16,14 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_system import system
-from pkn_system.home import TRACE_NAME, home_folder
+from pkn_system.home import FAILURE_NAME, TRACE_NAME, home_folder
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
 from pknd.base.advice import in_words
 from pknd.base.crashes import traced
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, summarised
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
 from pknd.storage.backup.placement import finish_placing, has_next
@@ -52,6 +52,8 @@ Run = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
 def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     """Run pknd in the foreground until SIGTERM, SIGINT or `pkn down`, and return the exit status."""
     given = argument_parser().parse_args(arguments)
+    if given.background:
+        system.outlive_terminal()
     system.keep_new_files_private()
     system.prepare_streams()
     system.prepare_daemon(_OPEN_FILES)
@@ -62,6 +64,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
         home = open_home(home_folder(given.home))
         lock = HomeLock(home.folder)
         try:
+            system.delete(home.folder / FAILURE_NAME)
             finish_placing(home.folder)
             if seed is not None:
                 _recover(home, seed, new_key=given.new_key)
@@ -84,6 +87,13 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             with traced(home.folder / TRACE_NAME, is_expected=_told):
                 _serve(run or load_daemon(), config, home, _settings(given))
             log.event("daemon.stopped")
+        except Exception as error:
+            # For doctor, since nobody sees what a service prints. A refused recovery or join changes nothing.
+            if seed is None and invitation is None:
+                with contextlib.suppress(OSError):
+                    line = in_words((_told(error) or summarised(error)).line())
+                    (home.folder / FAILURE_NAME).write_text(line, "utf-8", "replace")
+            raise
         finally:
             lock.release()
     except KeyboardInterrupt:
@@ -215,7 +225,7 @@ def argument_parser() -> argparse.ArgumentParser:
         "--log-format", choices=[form.value for form in LogFormat], default="logfmt", help="default logfmt"
     )
     parser.add_argument(
-        "--background", action="store_true", help="log into the home's pknd.log instead of stderr"
+        "--background", action="store_true", help="log into the home's pknd.log, and outlive the terminal"
     )
     parser.add_argument("--version", action="version", version=f"pknd {VERSION}")
     return parser

@@ -15,9 +15,11 @@ import pytest
 from pkn_cli.diagnosis.daemon import network
 from pkn_cli.service.systemd import Systemd
 from pkn_protocol.control.people import Announcement, Found, Peers
+from pkn_protocol.control.status import OpenDefault
+from pkn_system.firewall import opening
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
-from tests.cli.shapes import PEER, STATUS
+from tests.cli.shapes import IDENTITY, PEER, STATUS
 
 Plant = Callable[[Path, FakeDaemon, pytest.MonkeyPatch], None]
 HEALTHY = replace(STATUS, version=version("pknd"))
@@ -53,10 +55,6 @@ def _no_multicast(_: Path, daemon: FakeDaemon, __: pytest.MonkeyPatch) -> None:
     daemon.on("GET", "/v1/peers", replace(PEERS, announcement=Announcement.NOT_SEEN))
 
 
-def _alone(_: Path, daemon: FakeDaemon, __: pytest.MonkeyPatch) -> None:
-    daemon.on("GET", "/v1/peers", replace(PEERS, listen=("127.0.0.1:7867",)))
-
-
 def _open_keys(home: Path, _: FakeDaemon, __: pytest.MonkeyPatch) -> None:
     (home / "keys" / "device.key").chmod(0o644)
 
@@ -66,7 +64,7 @@ def _lost_keys(home: Path, _: FakeDaemon, __: pytest.MonkeyPatch) -> None:
 
 
 def _full_disk(_: Path, __: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pkn_cli.diagnosis.machine._LEAST_FREE", 1 << 60)
+    monkeypatch.setattr("pkn_cli.diagnosis.machine.LEAST_FREE_BYTES", 1 << 60)
 
 
 def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -84,7 +82,6 @@ def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -
         (_damaged, "database", "pkn repair"),
         (_wrong_clock, "clock", "set the date and time"),
         (_no_multicast, "mDNS", "pkn connect HOST"),
-        (_alone, "network", "connect to a network"),
         (_open_keys, "keys", "chmod 600 "),
         (_lost_keys, "keys", "pkn restore"),
         (_full_disk, "disk", "delete something"),
@@ -122,14 +119,14 @@ def test_without_a_daemon_the_machine_is_checked(home: Path, run: Run) -> None:
 @pytest.mark.parametrize(
     ("file", "text"), [("etc/ufw/ufw.conf", "ENABLED=yes\n"), ("run/firewalld.pid", "1")]
 )
-def test_a_firewall_counts_until_somebody_has_come_in(tmp_path: Path, file: str, text: str) -> None:
+def test_a_firewall_gets_advice_until_somebody_has_come_in(tmp_path: Path, file: str, text: str) -> None:
     (tmp_path / file).parent.mkdir(parents=True)
     (tmp_path / file).write_text(text)
     called = Peers((replace(PEER, found=Found.MDNS),), PEERS.listen, Announcement.SEEN)
-    faults = [one for one in network(called, root=tmp_path) if one.next]
-    assert [one.check for one in faults] == ["firewall"] and "7867/tcp" in faults[0].next
+    [advice] = [finding for finding in network(called, root=tmp_path) if finding.hint]
+    assert advice.check == "firewall" and "7867/tcp" in advice.hint and not advice.next
     came_in = Peers((replace(PEER, found=Found.INBOUND),), PEERS.listen, Announcement.SEEN)
-    assert not any(one.next for one in network(came_in, root=tmp_path))
+    assert not any(finding.hint for finding in network(came_in, root=tmp_path))
 
 
 def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: Run) -> None:
@@ -138,3 +135,19 @@ def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: 
     (fault,) = [one for one in json.loads(run("doctor", "--json").stdout)["checks"] if not one["ok"]]
     assert fault["check"] == "device" and "pkn up --new-key" in fault["next"]
     assert "no longer one of your devices" in run("status").stdout
+
+
+def test_the_advice_for_windows_holds_on_public_networks_and_deletes_nothing(monkeypatch) -> None:
+    monkeypatch.setattr("sys._base_executable", "/O'Hara/python.exe")
+    advice = opening("Windows", 7870)
+    assert all(part in advice for part in ("-Profile Any", "-LocalPort 7870", "O''Hara", "Action -eq Block"))
+    assert "Remove" not in advice
+
+
+def test_up_tells_a_default_once_and_an_old_daemon_each_time(healthy: FakeDaemon, run: Run) -> None:
+    default = OpenDefault("hidden", "true", "strangers can see your name")
+    healthy.on("GET", "/v1/status", replace(HEALTHY, version="0.6.0", defaults=(default,)))
+    healthy.on("GET", "/v1/identity", IDENTITY)
+    assert run("up", "--json").stderr == ""
+    assert "pkn config set hidden true" in run("up").stderr
+    assert run("up").stderr == "your daemon still runs 0.6.0; to restart it: pkn down; pkn up\n"

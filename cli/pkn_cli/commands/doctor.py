@@ -9,10 +9,10 @@ from pkn_cli.context import App, typed
 from pkn_cli.diagnosis import daemon, machine
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import AlreadyTold, Failure, NotRunning
+from pkn_cli.output.alerts import print_alert
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields
-from pkn_cli.service.manager import installed
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEERS
 from pkn_protocol.control.status import ALERTS, STATUS, Alert
@@ -27,22 +27,28 @@ def doctor(app: App) -> None:
     """Find out what is wrong, and what to do.
 
     The command checks your daemon, its version and database, the disk, keys, clock, network, announcements
-    and firewall. It changes nothing.
+    and firewall, and lists all present troubles. It changes nothing.
     """
     findings = list(_findings(app))
-    faults = [one for one in findings if one.next]
+    # The daemon's own alert, which has a time, takes the place of the check of that name.
+    alerted = {finding.check for finding in findings if finding.since and finding.next}
+    findings = [finding for finding in findings if finding.since or finding.check not in alerted]
+    faults = [finding for finding in findings if finding.next]
     if app.json:
         checks = [
-            {"check": one.check, "ok": not one.next, "found": one.found, "next": one.next or None}
-            for one in findings
+            {"check": finding.check, "ok": not finding.next, "found": finding.found}
+            | {"next": finding.next or None, "hint": finding.hint or None, "since": finding.since}
+            for finding in findings
         ]
         app.print_json({"ok": not faults, "checks": checks})
     else:
-        print_fields([(one.check, harmless(one.found)) for one in findings if not one.next])
-        for one in faults:
-            app.say()
-            app.advise(f"{one.check}: {one.found}")
-            app.say(f"  → {harmless(one.next)}")
+        notes = [finding for finding in findings if not finding.next and (finding.hint or finding.since)]
+        sound = [finding for finding in findings if finding not in notes + faults]
+        print_fields([(finding.check, harmless(finding.found)) for finding in sound])
+        for note in notes:
+            print_alert(app, f"{note.check} (no fault)", note.found, note.hint, note.since)
+        for fault in faults:
+            print_alert(app, fault.check, fault.found, fault.next, fault.since)
         if not faults:
             app.say()
             app.say("No fault found.")
@@ -58,7 +64,8 @@ def _findings(app: App) -> Iterator[Finding]:
         status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.state(status)
-        yield from (Finding(one.code, one.text, one.next) for one in _alerts(app))
+        for alert in _alerts(app):
+            yield Finding(alert.code, alert.text, alert.next, alert.hint, alert.since)
         if status.clock_off_s is None:
             yield machine.clock(app.home)
         if status.removed:
@@ -66,13 +73,13 @@ def _findings(app: App) -> Iterator[Finding]:
         else:
             yield from daemon.network(app.client.call(PEERS))
     except NotRunning as failure:
-        yield Finding("daemon", failure.message, typed("up"))
+        yield machine.stopped(app.home, failure)
         yield machine.clock(app.home)
     except Failure as failure:
         yield Finding("daemon", failure.message, failure.hint or f"{typed('log')} says more")
     yield machine.disk(app.home)
     yield machine.keys(app.home)
-    yield machine.service(installed(app.home))
+    yield machine.service(app.home)
     yield machine.editor()
 
 

@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
+import sys
+
 import click
 
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.service.manager import Manager, daemon_command, errors_file, manager_of
+from pkn_cli.service.manager import (
+    Manager,
+    daemon_command,
+    errors_file,
+    manager_of,
+    service_name,
+    system_unit_of,
+)
 from pkn_client.process import daemon_process
+from pkn_system import system
 
 
 @click.group("service", cls=DefaultGroup, default="show")
@@ -37,8 +47,7 @@ def install(app: App) -> None:
     takes over at its next start.
     """
     manager = manager_of(app.home)
-    if not app.home.is_dir():
-        raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {typed('up')}")
+    _require_home(app)
     manager.install(daemon_command(app.home), errors_file(app.home))
     if daemon_process(app.home) is None:
         from pkn_cli.starting import start_daemon
@@ -63,10 +72,47 @@ def remove(app: App) -> None:
     _show(app, manager)
 
 
-def _show(app: App, manager: Manager) -> None:
-    here = manager.file.exists()
+@service.command(
+    "unit",
+    prints="the text of the unit.",
+    examples=["pkn service unit | sudo tee /etc/systemd/system/pknd.service"],
+)
+def unit(app: App) -> None:
+    """Write a systemd unit for a server.
+
+    The unit starts your daemon with the system, as the owner of your home, and needs no login. The command
+    installs nothing.
+    """
+    from pkn_cli.service.systemd import system_unit
+
+    if system.service_manager != "systemd":
+        raise Failure("no-service-manager", "this system has no systemd", f"use: {typed('service install')}")
+    _require_home(app)
+    text = system_unit(daemon_command(app.home), app.home, str(app.home.stat().st_uid))
+    name = service_name(app.home)
+    file = f"/etc/systemd/system/{name}.service"
     if app.json:
-        app.print_json({"installed": here, "file": str(manager.file) if here else None})
+        app.print_json({"unit": text, "file": file})
+        return
+    app.say(text.rstrip())
+    if sys.stdout.isatty():
+        app.note(f"save this as {file}, then: {typed('down')}; sudo systemctl enable --now {name}")
+
+
+def _require_home(app: App) -> None:
+    if not app.home.is_dir():
+        raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {typed('up')}")
+
+
+def _show(app: App, manager: Manager) -> None:
+    here, of_system = manager.file.exists(), system_unit_of(app.home)
+    if app.json:
+        more = {"system_unit": str(of_system)} if of_system else {}
+        app.print_json({"installed": here, "file": str(manager.file) if here else None, **more})
+    elif of_system and not here:
+        app.say(
+            f"pknd starts with the system: {of_system}; to end that: sudo systemctl disable {of_system.stem}"
+        )
     elif here:
         app.say(f"pknd starts whenever you log in: {manager.file}")
     else:

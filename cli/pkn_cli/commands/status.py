@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import time
-from contextlib import suppress
-from pathlib import Path
+import sys
 
 import click
 
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
+from pkn_cli.output.alerts import is_due, note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.foreign import harmless
@@ -19,7 +18,7 @@ from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.tables import print_fields
-from pkn_cli.service.manager import installed
+from pkn_cli.service.manager import installed, system_unit_of
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
 _WEEK_SECONDS = 7 * 86_400
@@ -84,14 +83,18 @@ def status(app: App, review: bool, yes: bool) -> None:
     note_undelivered(app, about.undelivered)
     for heard in about.last_heard:
         app.note(f"nobody else in {heard.circle} is online; last heard: {heard.name}, {ago(heard.time)}")
+    note_old_daemon(app, about)
+    if sys.stderr.isatty():
+        note_defaults(app, about)
     for alert in about.alerts:
-        app.say()
-        app.advise(f"{alert.code}: {alert.text}")
-        if alert.next:
-            app.say(f"  → {harmless(alert.next)}")
-        elif alert.code == NEWER_RELEASE:
+        print_alert(app, alert.code, alert.text, alert.next or alert.hint, alert.since)
+        if alert.code == NEWER_RELEASE:
             app.say(f"  to hide this: {typed('config set skip_releases NUMBER')}")
-    if about.author_secret_on_disk and about.recovered is None and _is_due(app.home, "recovery-words"):
+    if (
+        about.author_secret_on_disk
+        and about.recovered is None
+        and is_due(app.home, "recovery-words", _WEEK_SECONDS)
+    ):
         app.say()
         app.advise(
             "You have not written down your recovery words. If this disk is lost, they are the only way back "
@@ -104,6 +107,8 @@ def _removed() -> str:
 
 
 def _starts(app: App) -> str:
+    if unit := system_unit_of(app.home):
+        return f"with the system, by {unit}"
     if installed(app.home) is not None:
         return "when you log in"
     return f"when you type {typed('up')} (at each login: {typed('service install')})"
@@ -135,17 +140,3 @@ def _clock(about: Status) -> str:
         return ""
     side = "ahead of" if off_s > 0 else "behind"
     return f"{span(abs(off_s))} {side} the clocks of your peers; set the date and time of this machine"
-
-
-def _is_due(home: Path, name: str) -> bool:
-    """Tell whether a hint has not appeared in this home for a week, and count it as shown now.
-
-    An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
-    """
-    stamp = home / f".told-{name}"
-    with suppress(OSError):
-        if 0 <= time.time() - stamp.stat().st_mtime < _WEEK_SECONDS:  # noqa: TID251
-            return False
-    with suppress(OSError):
-        stamp.touch(mode=0o600)
-    return True

@@ -11,9 +11,11 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
+from pkn_cli.output.alerts import note_defaults, note_old_daemon
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
+from pkn_cli.service.manager import system_unit_of
 from pkn_cli.starting import is_new, start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import INVITATIONS
@@ -117,11 +119,6 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
         options += ["--name", _asked_name(app)]
     status, ours = start_daemon(app, options)
     _show(app, status, started=ours)
-    if (reach := read(Status, status).reach) is not None and reach.port_waits:
-        app.note(
-            "once you invite, join or trust somebody, pkn asks your router to open a port; "
-            f"to prevent that: {typed('config set open_port false')}"
-        )
 
 
 def _join(app: App, options: list[str], invitation: str) -> None:
@@ -207,3 +204,10 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     else:
         app.say(f"Next: {typed('query WORDS')} searches, {typed('peers')} shows who is near")
     sys.stdout.flush()
+    note_defaults(app, about)
+    note_old_daemon(app, about)
+    for alert in about.alerts:
+        if alert.code == "version":
+            app.note(f"{alert.text}; {alert.next}")
+    if started and (unit := system_unit_of(app.home)):
+        app.note(f"systemd does not watch this run; use: {typed('down')}; sudo systemctl start {unit.stem}")

@@ -62,20 +62,22 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
         yield Finding(
             "network",
             "your daemon listens for this machine alone, or no network is connected",
-            f"connect to a network; {typed('config get listen')} shows the setting",
+            hint=f"connect to a network; {typed('config get listen')} shows the setting",
         )
     else:
         yield Finding("network", f"{', '.join(known.listen)}; {online} online")
     if known.hidden:
         yield Finding("mDNS", "by the setting hidden, your daemon does not announce itself")
-    elif known.announcement is Announcement.NOT_SEEN:
+    elif known.announcement is Announcement.NOT_SEEN and reachable:
         yield Finding(
             "mDNS",
             "your daemon does not hear its own announcement, so peers nearby may not find it",
             f"connect by address: {typed('connect HOST')}; guest networks and VPNs often block multicast",
         )
     elif known.announcement is Announcement.OFF:
-        yield Finding("mDNS", "it is off, so peers nearby do not find you", typed("config set mdns true"))
+        yield Finding(
+            "mDNS", "it is off, so peers nearby do not find you", hint=typed("config set mdns true")
+        )
     else:
         yield Finding(
             "mDNS", f"your daemon announces itself on this {'network' if reachable else 'machine only'}"
@@ -88,7 +90,7 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
         yield Finding(
             "firewall",
             f"{active[0]} is active, and nobody has connected to your daemon yet",
-            opening(active[0], port),
+            hint=opening(active[0], port),
         )
     else:
         yield Finding("firewall", "peers have come in" if came_in else "none that pkn knows is active")

@@ -10,13 +10,25 @@ from pathlib import Path
 
 from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
+from pkn_cli.failures import NotRunning, Starting
 from pkn_cli.output.amounts import moment, size
-from pkn_cli.service.manager import Manager
+from pkn_cli.service.manager import installed, system_unit_of
 from pkn_system import system
-from pkn_system.home import is_in_app_package
+from pkn_system.home import FAILURE_NAME, LEAST_FREE_BYTES, is_in_app_package
 
-_LEAST_FREE = 500_000_000
 _CLOCK_SLACK_SECONDS = 3600
+
+
+def stopped(home: Path, failure: NotRunning) -> Finding:
+    """Say why no daemon answers."""
+    file = home / FAILURE_NAME
+    try:
+        reason, since = file.read_text("utf-8", "replace"), int(file.stat().st_mtime * 1000)
+    except OSError:
+        reason = ""
+    if reason:
+        return Finding("daemon", f"pknd gave up: {reason}", f"correct that, then: {typed('up')}", since=since)
+    return Finding("daemon", failure.message, failure.hint if isinstance(failure, Starting) else typed("up"))
 
 
 def disk(home: Path) -> Finding:
@@ -28,7 +40,7 @@ def disk(home: Path) -> Finding:
             r"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: uv run start.py",
         )
     free = shutil.disk_usage(home).free
-    if free < _LEAST_FREE:
+    if free < LEAST_FREE_BYTES:
         return Finding("disk", f"only {size(free)} are free in {home}", "delete something on this volume")
     return Finding("disk", f"{size(free)} are free")
 
@@ -63,9 +75,11 @@ def clock(home: Path) -> Finding:
     return Finding("clock", moment(int(now * 1000)))
 
 
-def service(manager: Manager | None) -> Finding:
+def service(home: Path) -> Finding:
     """Check that the installed service names a program that exists."""
-    if manager is None:
+    if unit := system_unit_of(home):
+        return Finding("service", f"your daemon starts with the system, by {unit}")
+    if (manager := installed(home)) is None:
         return Finding("service", f"none; {typed('service install')} starts your daemon at each login")
     written = manager.file.read_bytes()
     if not any(sys.executable.encode(form, "replace") in written for form in ("utf-8", "utf-16-le")):

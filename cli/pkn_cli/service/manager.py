@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import hashlib
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_system import system
 from pkn_system.interface import Manager as Manager
 
 _ERRORS = "service-errors"
+_SYSTEM_UNITS = Path("/etc/systemd/system/multi-user.target.wants")
 
 
 def manager_of(home: Path) -> Manager:
@@ -50,3 +52,14 @@ def daemon_command(home: Path) -> list[str]:
 def errors_file(home: Path) -> Path:
     """Return the file with the reasons why the service did not start."""
     return home / _ERRORS
+
+
+def system_unit_of(home: Path) -> Path | None:
+    """Find the enabled unit of the system that serves a home."""
+    for file in _SYSTEM_UNITS.glob("pkn*.service"):
+        from pkn_cli.service.systemd import quoted
+
+        with suppress(OSError):
+            if quoted(str(home)) in file.read_text("utf-8", "replace"):
+                return file.resolve()
+    return None

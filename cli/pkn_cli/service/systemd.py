@@ -1,4 +1,4 @@
-"""The daemon as a unit of the user's systemd."""
+"""The daemon as a unit of systemd."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from pkn_cli.context import typed
 from pkn_cli.failures import Failure
 from pkn_cli.service.calls import call
 
@@ -32,6 +33,28 @@ RestartPreventExitStatus={in_use}
 WantedBy=default.target
 """
 
+_SYSTEM_UNIT = """\
+[Unit]
+Description=pkn: personal knowledge network
+Wants=network-online.target
+After=network-online.target
+RequiresMountsFor={home}
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+User={user}
+ExecStart={command}
+Restart=on-failure
+RestartSec=15
+RestartPreventExitStatus={in_use}
+KillMode=mixed
+NoNewPrivileges=true
+
+[Install]
+WantedBy=multi-user.target
+"""
+
 
 class Systemd:
     def __init__(self, name: str) -> None:
@@ -49,9 +72,11 @@ class Systemd:
         try:
             call("systemctl", "--user", "daemon-reload")
             call("systemctl", "--user", "enable", self._unit)
-        except BaseException:
+        except BaseException as error:
             if is_new:
                 self.file.unlink()
+            if isinstance(error, Failure) and not error.hint:
+                error.hint = f"without a login session, use a unit of the system: {typed('service unit')}"
             raise
 
     def remove(self) -> None:
@@ -68,15 +93,24 @@ class Systemd:
 
 def unit(command: Sequence[str], errors: Path) -> str:
     """Write the unit file for a command."""
+    return _UNIT.format(command=_line(command), errors=_without_specifiers(str(errors)), in_use=_HOME_IN_USE)
+
+
+def system_unit(command: Sequence[str], home: Path, user: str) -> str:
+    """Write the unit for a server. It never gives up, since nobody is there to start it again."""
+    # Only commands have variables.
+    mount = quoted(str(home)).replace("$$", "$")
+    return _SYSTEM_UNIT.format(command=_line(command), home=mount, user=user, in_use=_HOME_IN_USE)
+
+
+def _line(command: Sequence[str]) -> str:
     if not set(command[0]).isdisjoint("'\"\\$"):
         # systemd takes these in arguments, but not in the name of a program.
         command = ["/usr/bin/env", *command]
-    return _UNIT.format(
-        command=" ".join(map(_quoted, command)), errors=_without_specifiers(str(errors)), in_use=_HOME_IN_USE
-    )
+    return " ".join(map(quoted, command))
 
 
-def _quoted(word: str) -> str:
+def quoted(word: str) -> str:
     """Quote a word as systemd.syntax(7) reads it. A dollar sign would begin a variable."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("$", "$$")
     return f'"{_without_specifiers(escaped)}"'

@@ -34,6 +34,9 @@ _LOW_INTEGRITY = "S-1-16-4096"
 
 
 class WindowsProcesses(Processes):
+    # Not to a console process that has loaded user32.dll, as pywin32 does.
+    announces_logout = False
+
     def start_apart(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:

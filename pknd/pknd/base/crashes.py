@@ -10,9 +10,11 @@ import faulthandler
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.status import Alert, LogLevel
+from pkn_system.home import shows_unexpected_end
 from pknd.base import log
 
 _TOLD_SECONDS = 24 * 3600
@@ -27,7 +29,7 @@ def traced(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[N
     with ExitStack() as stack:
         # A full disk is no reason not to start.
         with suppress(OSError):
-            if path.exists():
+            if shows_unexpected_end(path):
                 _report(path.read_text("utf-8", "replace"))
             faulthandler.enable(stack.enter_context(path.open("wb")))
             stack.callback(faulthandler.disable)
@@ -56,5 +58,5 @@ def _report(stacks: str) -> None:
     _alerts.append(Alert("ended-unexpectedly", f"pkn ended unexpectedly before this start: {cause}", advice))
 
 
-async def crash_alerts(uptime_s: float) -> list[Alert]:
-    return _alerts if uptime_s < _TOLD_SECONDS else []
+async def crash_alerts(uptime_s: float, now: int) -> list[Alert]:
+    return [replace(alert, since=now - int(uptime_s * 1000)) for alert in _alerts if uptime_s < _TOLD_SECONDS]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pkn_protocol.control.errors import Candidate, ErrorBody
-from pkn_protocol.control.steps import NextStep, Notice, joined
+from pkn_protocol.control.errors import Candidate, ErrorBody, ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step, joined
 
 
 class DomainError(Exception):
@@ -38,3 +38,13 @@ class DomainError(Exception):
     def line(self) -> str:
         """The error in one sentence."""
         return joined(self.message, self.hint)
+
+
+def summarised(error: BaseException) -> DomainError:
+    """Word any error for an alert. The result holds no frames, and quotes none of the user's texts."""
+    report = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    if isinstance(error, DomainError):
+        return DomainError(error.code, error.message, error.hint or report)
+    return DomainError(ErrorCode.INTERNAL, getattr(error, "strerror", None) or type(error).__name__, report)

@@ -4,37 +4,80 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, summarised
 
 T = TypeVar("T")
 Loop = Callable[[], Awaitable[None]]
 
 PAUSE_SECONDS = 5.0
 """Pause before a failed loop starts again: a full disk stays full for a while."""
+_MOST_PAUSE_SECONDS, _MOST_EXPECTED_PAUSE_SECONDS = 300.0, 40.0
+"""The pause doubles up to these. The user can end an expected error, and then waits for the work."""
+_TOLD_FAILURES = 3
+_PROOF_SECONDS, _MOST_PROOF_SECONDS = 30.0, 7200.0
+"""Work counts as sound once it has run for twice as long as it took to fail, within these bounds."""
 _log_failure = partial(log.failure, "daemon.task_failed")
 
 
+class Streak(NamedTuple):
+    """Failures of one piece of work in a row. The times are the event loop's."""
+
+    name: str
+    error: DomainError
+    failures: int
+    began: float
+    ends: float
+
+    def lasts(self, now: float) -> bool:
+        return self.failures >= _TOLD_FAILURES and now < self.ends
+
+
+STREAKS = ContextVar[dict[object, Streak]]("STREAKS")
+"""The failing work of this daemon. All its tasks inherit the dictionary."""
+
+
+def note_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
+    """Count a failure for the list of alerts. The streak ends unless another follows within `seconds`."""
+    streaks, now = STREAKS.get({}), asyncio.get_running_loop().time()
+    last = streaks.get(key or name)
+    failures, began = (last.failures, last.began) if last and now < last.ends else (0, now)
+    streaks[key or name] = Streak(name, summarised(error), failures + 1, began, now + seconds)
+
+
 async def kept_up(name: str, loop: Loop, *, pause: float = PAUSE_SECONDS) -> None:
-    """Run a loop until it returns, and restart it when it fails.
+    """Run a loop until it returns. Restart it when it fails, ever more slowly, and tell the user.
 
     An error of one part must not end the others. What is stored is not at risk, and a later turn does the
     work.
     """
-    while True:
-        try:
-            await loop()
-            return
-        except DomainError as error:
-            # Expected errors, such as a full disk, say what to do.
-            log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=error.hint)
-        except Exception as error:
-            log.failure("daemon.loop_failed", error, loop=name)
-        await asyncio.sleep(pause)
+    clock, key, wait = asyncio.get_running_loop().time, object(), 0.0
+    try:
+        while True:
+            began = clock()
+            try:
+                await loop()
+                return
+            except Exception as error:
+                if isinstance(error, DomainError):
+                    # Expected errors, such as a full disk, say what to do.
+                    most, hint = _MOST_EXPECTED_PAUSE_SECONDS, error.hint
+                    log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=hint)
+                else:
+                    most = _MOST_PAUSE_SECONDS
+                    log.failure("daemon.loop_failed", error, loop=name)
+                ran = clock() - began
+                wait = max(pause, min(2 * wait, most)) if ran < _PROOF_SECONDS else pause
+                proof = min(max(2 * ran, _PROOF_SECONDS), _MOST_PROOF_SECONDS)
+                note_failure(name, error, wait + proof, key=key)
+            await asyncio.sleep(wait)
+    finally:
+        STREAKS.get({}).pop(key, None)
 
 
 class Tasks:

@@ -1,11 +1,38 @@
 """The version of the running program. It is read once, since an upgrade changes what is installed."""
 
 import re
+import sys
 from importlib.metadata import version
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pknd.base.errors import DomainError
 
 VERSION = version("pknd")
 AGENT = f"pkn/{VERSION}"
 """The name of this program among peers."""
+
+
+def _installation() -> tuple[int, bool] | None:
+    """Tell installations apart, also those of one version: each writes this file anew."""
+    try:
+        return Path(__file__).stat().st_mtime_ns, Path(sys.executable).exists()
+    except OSError:
+        return None
+
+
+_STARTED_FROM = _installation()
+
+
+def replacement() -> DomainError | None:
+    """Report that the program on disk is no longer the running one. Parts that load late then fail."""
+    if _installation() == _STARTED_FROM:
+        return None
+    text = f"pkn was updated or removed while version {VERSION} runs, so parts of it may fail"
+    return DomainError(
+        ErrorCode.INTERNAL, text, Notice("restart pkn, or else this computer", NextStep(Step.RESTART))
+    )
 
 
 def release_numbers(text: str) -> tuple[int, ...]:

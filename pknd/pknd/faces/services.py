@@ -13,7 +13,7 @@ from typing import Protocol
 
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review
-from pkn_protocol.control.status import Alert, Status
+from pkn_protocol.control.status import Alert, OpenDefault, Status
 from pkn_protocol.values import value_class
 from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.notifications.service import Notifications
@@ -37,6 +37,10 @@ class StatusService(Protocol):
     async def status(self) -> Status: ...
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
+
+    async def untold_defaults(self) -> tuple[OpenDefault, ...]: ...
+
+    async def dismiss_defaults(self) -> None: ...
 
     def old_trust(self) -> str | None:
         """Name the user's readers while they may be out of date."""

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Awaitable, Callable, Iterable
 
-from pkn_protocol.control.status import Alert, Status
+from pkn_protocol.control.status import Alert, OpenDefault, SettingSource, Status
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
 from pknd.base.crashes import crash_alerts
 from pknd.base.version import VERSION
+from pknd.faces.alerts import AlertList
 from pknd.faces.review import old_trust
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.service import fetching_of
@@ -19,34 +20,48 @@ from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.records.retention import index_bytes, usage
+from pknd.storage.store.settings import DEFAULTS_TOLD
 from pknd.storage.wiring import StorageWing
 
-Check = Callable[[], Awaitable[Iterable[Alert]]]
+_NAME_SEEN = OpenDefault("hidden", "true", "strangers in your network, as in a café, can see your name")
+_PORT_ASKED = OpenDefault(
+    "open_port", "false", "once you invite, join or trust somebody, pkn asks your router to open a port"
+)
 
 
-class StatusReport:
+class StatusReport(AlertList):
     """Report on the daemon as a whole."""
 
     def __init__(
         self, storage: StorageWing, social: SocialWing, network: NetworkWing, library: LibraryWing
     ) -> None:
         self._storage, self._social, self._network, self._library = storage, social, network, library
-        self._env = env = storage.env
+        super().__init__(env := storage.env)
         self._config, self._people = storage.config, social.people
         self._since = env.monotonic()
-        self._checks: list[tuple[Check, bool]] = [(storage.backups.alerts, False), (self._disputes, False)]
-        self.add_check(lambda: crash_alerts(env.monotonic() - self._since))
+        self.add_check(storage.disk_alerts)
+        self.add_check(storage.backups.alerts)
+        self.add_check(self._disputes)
+        self.add_check(lambda: crash_alerts(env.monotonic() - self._since, env.now()))
+        self.add_check(network.devices.alerts)
+        self.add_check(network.deliveries.alerts)
 
-    def add_check(self, check: Check, *, slow: bool = False) -> None:
-        """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""
-        self._checks.append((check, slow))
-
-    async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
-        # The damage is told by itself, and a check could fail on it.
-        if self._env.store.is_damaged:
+    async def defaults(self) -> tuple[OpenDefault, ...]:
+        """List the settings that show this computer to strangers, though the user has not chosen them."""
+        config = self._config.config
+        if config.listen.host is not None and is_loopback(config.listen.host):
             return ()
-        found = [one for check, slow in self._checks if thorough or not slow for one in await check()]
-        return tuple(dict.fromkeys(found))
+        found = (_NAME_SEEN, _PORT_ASKED) if config.reach == "direct" else (_NAME_SEEN,)
+        sources = {default: (await self._config.setting(default.setting)).source for default in found}
+        return tuple(default for default in found if sources[default] is SettingSource.DEFAULT)
+
+    async def untold_defaults(self) -> tuple[OpenDefault, ...]:
+        """The same, until the user has dismissed them in the browser."""
+        defaults = () if self._env.store.is_damaged else await self.defaults()
+        return () if not defaults or await self._env.store.read(DEFAULTS_TOLD.exists) else defaults
+
+    async def dismiss_defaults(self) -> None:
+        await self._env.store.write(lambda db: DEFAULTS_TOLD.put(db, b""))
 
     async def _disputes(self) -> list[Alert]:
         view, now = self._people.view, self._env.now()
@@ -92,6 +107,7 @@ class StatusReport:
             reach=self._network.directory.reachability(),
             removed=(me, self._env.keys.device) in self._people.view.removed,
             alerts=await self.alerts(),
+            defaults=await self.defaults(),
             old_trust=self.old_trust(),
             meaning=await self._library.meaning.state(),
             recognition=await self._library.recognition.state(),

@@ -46,8 +46,8 @@ class FacesWing:
             sign_in=self.browser.open,
         )
         self.newer_releases = NewerReleases(env.store, config, people)
-        self.loops = {"notifications": self.notifications.run}
         self.report = report = StatusReport(storage, social, network, library)
+        self.loops = {"notifications": self.notifications.run, "alerts": report.run}
         self.services: Services = Services(
             social,
             network,

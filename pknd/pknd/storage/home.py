@@ -13,6 +13,7 @@ from pknd.storage.store.engine.lock import LOCK_NAME
 _FOLDER_MODE = 0o700
 # By any of these a folder is known as a home, so that its mode may be tightened.
 _SIGNS = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
+_OF_NEW_VOLUMES = frozenset({"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"})
 
 
 class HomeUnusable(DomainError):
@@ -69,7 +70,7 @@ def open_home(folder: Path) -> Home:
     try:
         folder.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
         is_own = system.is_own(folder)
-        names = {entry.name for entry in folder.iterdir()}
+        names = {entry.name for entry in folder.iterdir()} - _OF_NEW_VOLUMES
     except FileExistsError:
         raise HomeUnusable(f"{folder} is not a folder", "name another one with --home") from None
     except OSError as error:
@@ -78,7 +79,8 @@ def open_home(folder: Path) -> Home:
             "check its owner, or name another with --home",
         ) from error
     if not is_own:
-        raise HomeUnusable(f"{folder} belongs to another user", "name a folder of your own with --home")
+        advice = "name a folder of your own with --home" + ("" if names else ", or become this one's owner")
+        raise HomeUnusable(f"{folder} belongs to another user", advice)
     if not names & _SIGNS and is_in_app_package(folder):
         raise HomeUnusable(
             "this Python is from the Microsoft Store, and Windows would delete your home together with it",

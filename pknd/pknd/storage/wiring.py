@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import shutil
+
+from pkn_protocol.amounts import size
+from pkn_protocol.control.status import Alert
+from pkn_system.home import LEAST_FREE_BYTES
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop
 from pknd.storage.backup.nightly import NightlyBackups
@@ -23,3 +29,8 @@ class StorageWing:
 
     def max_disk(self) -> int:
         return self.config.config.disk_ceiling(self.env.home)
+
+    async def disk_alerts(self) -> list[Alert]:
+        free = (await asyncio.to_thread(shutil.disk_usage, self.env.home)).free
+        text = f"only {size(free)} are free in {self.env.home}; on a full disk nothing is saved or received"
+        return [Alert("disk", text, "delete something on this volume")] if free < LEAST_FREE_BYTES else []

@@ -32,7 +32,7 @@ class Undelivered:
     member_changes: int = 0
     """Removals, and other decisions on whose work counts."""
     reason: str | None = None
-    """Why no mailbox carries it."""
+    """Why no mailbox carries it, or a connected reader lacks it."""
 
 
 @dataclass(frozen=True, slots=True)

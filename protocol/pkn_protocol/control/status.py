@@ -70,6 +70,15 @@ class Alert:
 
 
 @dataclass(frozen=True, slots=True)
+class OpenDefault:
+    """A default that shows this computer to strangers. `other_value` of the setting prevents that."""
+
+    setting: str
+    other_value: str
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
 class Alerts:
     alerts: tuple[Alert, ...]
 
@@ -128,6 +137,7 @@ class Status:
     """The part of `held_bytes` that the database's tables and indexes take."""
     undelivered: tuple[Undelivered, ...] = ()
     last_heard: tuple[LastHeard, ...] = ()
+    defaults: tuple[OpenDefault, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,6 +81,7 @@ class Step(StrEnum):
     RECOVER = "recover"  # enter the 24 recovery words
     SHOW_WORDS = "show-words"  # see the 24 recovery words
     CHANGE_SETTING = "change-setting"  # give `setting` another value, of the form `value`
+    RESTART = "restart"  # stop the daemon, and start it again
     LIST_ALERTS = "list-alerts"  # see all alerts, of which the status names only the first
     SHOW_LOG = "show-log"  # read what the daemon has logged
     REVIEW = "review"  # check what waits after an earlier state came back, and resume sharing

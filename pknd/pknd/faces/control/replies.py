@@ -20,6 +20,7 @@ from pknd.base import log
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
+from pknd.base.version import replacement
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
@@ -147,9 +148,8 @@ def explained(error: Exception, request: web.Request) -> ErrorBody:
         log.event("control.file_mishap", LogLevel.WARNING, path=request.path, reason=error.strerror)
         return ErrorBody(code, f"{name} cannot be used: {error.strerror}", hint)
     identifier = log.failure("control.failed", error, method=request.method, path=request.path)
-    return DomainError(
-        ErrorCode.INTERNAL, f"pknd failed (error {identifier})", NextStep(Step.SHOW_LOG)
-    ).body()
+    fault = DomainError(ErrorCode.INTERNAL, f"pknd failed (error {identifier})", NextStep(Step.SHOW_LOG))
+    return (replacement() or fault).body()
 
 
 def error_reply(body: ErrorBody) -> web.Response:

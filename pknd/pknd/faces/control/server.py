@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
@@ -14,10 +16,12 @@ from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, ErrorBo
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
+from pkn_system.home import SOCKET_LOOK_SECONDS
 from pkn_system.interface import ControlListener
 from pknd.base import log
 from pknd.base.advice import PROGRAM, in_words
 from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks, kept_up
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
 from pknd.faces.control.opening import opening_results
@@ -26,8 +30,9 @@ from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.storage.home import Home
 
-_LISTENER = web.AppKey("listener", ControlListener)
-_ADMITTED = web.RequestKey("admitted", bool)
+_LISTENERS = web.AppKey("listeners", list[ControlListener])
+"""Holds the present listener, since a running application takes no new values."""
+_ADMITTED = web.RequestKey("admitted", ControlListener)
 _BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
@@ -50,9 +55,9 @@ async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
     Raises:
         SocketUnusable: the socket's folder or path is not ours to use.
     """
-    acts, streams = Acts(), Streams()
+    acts, streams, tasks = Acts(), Streams(), Tasks()
     application = _application(services, acts, streams)
-    listener = application[_LISTENER] = bind(home.socket)
+    listeners = application[_LISTENERS] = [bind(home.socket)]
     runner = web.AppRunner(
         application,
         access_log=None,
@@ -63,14 +68,34 @@ async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
     )
     try:
         await runner.setup()
-        await web.SockSite(runner, listener.socket, backlog=_BACKLOG).start()
+        await web.SockSite(runner, listeners[0].socket, backlog=_BACKLOG).start()
+        tasks.begin(kept_up("control socket", partial(_keep_socket, home, runner, _database(home))))
         yield home.socket
     finally:
+        await tasks.stop()
         system.delete(home.socket)
         await streams.close()
         await acts.close()
         await runner.cleanup()
-        listener.socket.close()
+        listeners[0].socket.close()
+
+
+async def _keep_socket(home: Home, runner: web.AppRunner, database: int | None) -> None:
+    """Listen anew when the socket's file is deleted, as by a cleaner of temporary files."""
+    path = home.socket
+    while True:
+        await asyncio.sleep(SOCKET_LOOK_SECONDS)
+        # A thread would cost more than the look. A deleted or replaced home is no longer this daemon's.
+        if not os.path.lexists(path) and _database(home) == database:
+            for site in runner.sites:
+                await site.stop()
+            listener = runner.app[_LISTENERS][0] = bind(path)
+            await web.SockSite(runner, listener.socket, backlog=_BACKLOG).start()
+            log.event("control.socket_renewed", LogLevel.WARNING, path=path)
+
+
+def _database(home: Home) -> int | None:
+    return home.database.stat().st_ino if home.database.exists() else None
 
 
 def bind(path: Path) -> ControlListener:
@@ -104,7 +129,7 @@ def _application(services: Services, acts: Acts, streams: Streams) -> web.Applic
 async def _add_headers(services: Services, request: web.Request, response: web.StreamResponse) -> None:
     if _ADMITTED not in request:
         return
-    response.headers.update(request.app[_LISTENER].proof)
+    response.headers.update(request[_ADMITTED].proof)
     problems = [in_words(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING)
     if may_share and (warning := services.status.old_trust()):
@@ -120,12 +145,12 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
     try:
         if connection is None:
             raise UnsafeSocket("the connection is gone")
-        request.app[_LISTENER].admit(connection, request.headers)
+        (listener := request.app[_LISTENERS][0]).admit(connection, request.headers)
     except (UnsafeSocket, OSError) as error:
         log.event("control.refused", LogLevel.WARNING, reason=str(error))
         response = error_reply(ErrorBody(ErrorCode.OTHER_USER, "this pknd belongs to another user"))
         response.force_close()
         return response
-    request[_ADMITTED] = True
+    request[_ADMITTED] = listener
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
     return await handler(request)

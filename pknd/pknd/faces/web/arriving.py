@@ -10,7 +10,7 @@ import re
 
 from aiohttp import web
 
-from pknd.faces.web.face import FACE, cookie_name, go_to
+from pknd.faces.web.face import FACE, browser_port, cookie_name, go_to
 from pknd.faces.web.gate import HOST
 
 _ENTRANCE = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
@@ -50,7 +50,7 @@ def unknown_browser(request: web.Request) -> web.Response:
     face, path = request.app[FACE], request.path.removeprefix(_ONWARD)
     others = []
     if path.startswith("/items/") and _ENTRANCE.fullmatch(path):
-        names = (name for name in request.cookies if name != cookie_name(face.port))
+        names = (name for name in request.cookies if name != cookie_name(browser_port(request)))
         ports = (found[1] for name in names if (found := _COOKIE.fullmatch(name)))
         others = [(port, f"http://{HOST}:{port}{path}") for port in ports]
     if others:

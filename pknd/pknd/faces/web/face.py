@@ -73,6 +73,12 @@ _MOST_OFFERS = 16
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
+def browser_port(request: web.Request) -> int:
+    """Return the port that the browser has called. Through a tunnel it differs from the daemon's."""
+    port = request.host.rpartition(":")[2]
+    return int(port) if port.isdecimal() and len(port) <= 5 else request.app[FACE].port
+
+
 def cookie_name(port: int) -> str:
     """Name the cookie by its port. Ports share cookies, and two people may run pkn on one machine."""
     return f"pkn-{port}"

@@ -18,7 +18,7 @@ from pknd.faces.control.replies import explained
 from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
 from pknd.faces.web.editors import copies, drafts, editing, margin, preview, suggestions, together, writing
-from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name, go_to, own_address
+from pknd.faces.web.face import COOKIE, FACE, Face, browser_port, cookie_name, go_to, own_address
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
@@ -161,12 +161,12 @@ async def _with_headers(request: web.Request, response: web.StreamResponse) -> N
 
 async def _enter(request: web.Request) -> web.StreamResponse:
     """Let a browser in that brings an invitation."""
-    face = request.app[FACE]
+    face, port = request.app[FACE], browser_port(request)
     admitted = face.gate.enter(request.match_info["token"])
     if admitted is None:
         return face.stranger(request)
     cookie, target = admitted
-    if face.gate.knows(held := request.cookies.get(cookie_name(face.port), "")):
+    if face.gate.knows(held := request.cookies.get(cookie_name(port), "")):
         # The forms of the browser's open tabs are bound to it.
         cookie = held
     target = own_address(target) or "/"
@@ -175,7 +175,7 @@ async def _enter(request: web.Request) -> web.StreamResponse:
         # A redirect would still count as the other site's request, such as the icon's waiting page.
         response = web.Response(headers={"Refresh": f"0; url={target}"}, content_type="text/html")
     response.set_cookie(
-        cookie_name(face.port), cookie, max_age=COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
+        cookie_name(port), cookie, max_age=COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
     )
     return response
 
@@ -188,7 +188,8 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
     on this machine share the cookie's host: their requests are told by `Origin` and `Sec-Fetch-Site`.
     """
     face = request.app[FACE]
-    own = {f"{host}:{face.port}" for host in (HOST, "localhost")}
+    port = browser_port(request)
+    own = {f"{host}:{port}" for host in (HOST, "localhost")}
     if request.host not in own:
         return refused(request, "host")
     if any(name in request.headers for name in _OF_PROXIES) and not request.path.startswith("/feeds/"):
@@ -201,7 +202,7 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
         return arriving.arrival(request) if arriving.is_arrival(request) else refused(request, "site")
     if is_open:
         return await handler(request)
-    cookie = request.cookies.get(cookie_name(face.port), "")
+    cookie = request.cookies.get(cookie_name(port), "")
     if not face.gate.knows(cookie):
         return arriving.unknown_browser(request)
     request[COOKIE] = cookie

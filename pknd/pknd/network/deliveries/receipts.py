@@ -30,6 +30,8 @@ _FIRST_SECONDS, _MOST_SECONDS = 0.5, 600.0
 _SECONDS_A_RECORD = 0.002
 """Pause after a round, so that the questions do not slow down an import of thousands."""
 _REPLY_SECONDS = 10.0
+_STALLED_MS = 15_000
+"""A reader who wants a text fetches it far sooner."""
 _COPIED = {
     (Stage.LOCAL, m.Receipt.HELD),
     (Stage.LOCAL, m.Receipt.WAITING),
@@ -44,6 +46,17 @@ class Receipts:
     ) -> None:
         self._store, self._people, self._may_see = env.store, people, may_see
         self._wakeups: dict[Connection, Wakeup] = {}
+        self._now = env.now
+        self._unconfirmed: dict[Connection, tuple[int, int]] = {}
+        """The number of records that each peer was last asked for, and since when it has been that many."""
+
+    def stalled(self) -> dict[AuthorId, int]:
+        """Name the connected people who have long confirmed nothing that waits, and since when."""
+        return {
+            connection.peer.author: since
+            for connection, (asked, since) in self._unconfirmed.items()
+            if asked and self._now() - since > _STALLED_MS
+        }
 
     @asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
@@ -55,6 +68,7 @@ class Receipts:
             yield
         finally:
             del self._wakeups[connection]
+            self._unconfirmed.pop(connection, None)
             await tasks.stop()
 
     def hurry(self, only: Connection | None = None) -> None:
@@ -90,6 +104,8 @@ class Receipts:
         while True:
             await asyncio.sleep(_GATHER_SECONDS)
             asked = await self._ask(connection)
+            if asked != self._unconfirmed.get(connection, (0, 0))[0]:
+                self._unconfirmed[connection] = asked, self._now()
             await asyncio.sleep(asked * _SECONDS_A_RECORD)
             is_woken = await wakeup.wait(pause if asked else None)
             pause = _FIRST_SECONDS if is_woken else min(2 * pause, _MOST_SECONDS)

@@ -20,12 +20,14 @@ from pkn_protocol.control.deliveries import (
 )
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.status import Alert
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.ids import AuthorId, parse_cid
 from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
 from pknd.network.deliveries.receipts import Receipts, recipients
 from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import (
@@ -94,6 +96,21 @@ class Deliveries:
             self._counts, self._counted_at = await self._store.read(count_undelivered), stamp
         groups = (self._group(row) for row in self._counts if self._has_readers(row.audience))
         return tuple(filter(_size, groups))
+
+    async def alerts(self) -> list[Alert]:
+        """Name friends who fetch no notes. Missing receipts alone decide, so this shows nobody's trust."""
+        stalled, view = self._stalled(), self._people.view
+        if not stalled or not any(
+            group.audience == TRUSTED and group.pages for group in await self.undelivered()
+        ):
+            return []
+        text = f"your newest notes were not fetched by {view.listed(stalled)}, though you are connected"
+        hint = "ask whether they trust you too and have free space; if not, they get a text when they open it"
+        return [Alert("not-fetched", text, hint=hint, since=min(stalled.values()))]
+
+    def _stalled(self) -> dict[AuthorId, int]:
+        trusted = self._people.view.trusted
+        return {person: since for person, since in self._receipts.stalled().items() if person in trusted}
 
     async def deliver(self) -> UndeliveredList:
         """Count what waits, after a moment for the mailboxes."""
@@ -232,6 +249,8 @@ class Deliveries:
         if not recipients(view, audience):
             deletions = changes = 0
         reason = self._mailboxes.obstacle(audience, is_posted=stage == Stage.MAILBOX)
+        if audience == TRUSTED and pages and (stalled := self._stalled()):
+            reason = f"{view.listed(stalled)} may have the title, but not the whole text"
         return Undelivered(
             label,
             _NAMES[stage],

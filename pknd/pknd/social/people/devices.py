@@ -10,7 +10,8 @@ from itertools import chain, count
 
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
@@ -22,6 +23,9 @@ NAME_CHARS = 64
 _LEAST_DIGITS = 4
 _THIS = "this"
 
+_UNSEEN_MS = 31 * 86_400_000
+"""Longer than a holiday."""
+
 
 class Devices:
     """The machines that belong to the user."""
@@ -32,6 +36,18 @@ class Devices:
 
     async def devices(self) -> OwnDevices:
         return OwnDevices(await self._env.store.read(self._listed))
+
+    async def alerts(self) -> list[Alert]:
+        step = Notice(
+            "turn both on at the same time, or remove it if it is gone", NextStep(Step.LIST_DEVICES)
+        )
+        text = "your computer {!r} has not connected for over a month, so private notes may differ there"
+        return [
+            Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
+            for device in (await self.devices()).devices
+            if not (device.this or device.connected or device.removed)
+            and self._env.now() - (device.last_seen or device.added) > _UNSEEN_MS
+        ]
 
     async def keep_name(self) -> None:
         """Store this device's name, so that a backup knows it on another host."""

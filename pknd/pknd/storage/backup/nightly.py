@@ -9,7 +9,8 @@ from typing import Any
 
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, summarised
+from pknd.base.version import replacement
 from pknd.storage.backup.completeness import lacking_alerts
 from pknd.storage.backup.program import run_backup
 from pknd.storage.config.file import ConfigFile
@@ -63,7 +64,8 @@ class NightlyBackups:
             return None
         try:
             done = await run_backup("add", self._env.home, state.folder)
-        except DomainError as error:
+        except (DomainError, OSError) as failure:
+            error = failure if isinstance(failure, DomainError) else (replacement() or summarised(failure))
             log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=error.line())
             return error
         value = {"folder": state.folder, "made": now}

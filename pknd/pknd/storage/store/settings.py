@@ -79,6 +79,7 @@ REACH = Setting("reach", JSON)  # ways to friends and colleagues
 # The web interface
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))
 WEB_RESTORED = Setting("web:restored", BYTES)
+DEFAULTS_TOLD = Setting("web:defaults-told", BYTES)  # empty: the user has read what strangers see
 WEB_SECRET = Setting("web:secret", BYTES)
 NAMED_IN_PAGE = Setting("web:asks-name", _flag(b"1"))  # the home began without a name, and so a profile
 SHELF = Setting("shelf", CBOR)  # favourites and recent pages

@@ -58,6 +58,7 @@ class Follower:
     def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
         self.folder = folder
         self.state, self.note = STARTING, ""
+        self.away_since, self.is_moved = 0, False
         self.missing = Missing()
         self.others: list[FoundFile] = []
         self.notes: FIFOCache[str, str] = FIFOCache(_MOST_NOTES)
@@ -195,6 +196,7 @@ class Follower:
         found = None if is_denied else await in_own_thread(scanning)
         self._scanned = self._env.monotonic()
         if found is None:
+            self.is_moved = not is_denied and await in_own_thread(partial(_is_moved, self.folder))
             self._go_away(_DENIED if is_denied else "the folder is missing or empty; its pages stay")
             return
         self._scan, self.others = found, found.others
@@ -324,6 +326,7 @@ class Follower:
 
     def _go_away(self, why: str) -> None:
         if self.state != AWAY:
+            self.away_since = self._env.now()
             log.event("folder.away", path=self.folder.path)
         self.state, self.note = AWAY, why
         self._resting.see({}, 0.0)
@@ -357,6 +360,14 @@ class Follower:
 def held_files(summary: ImportSummary) -> list[str]:
     """List the files that wait until the user has checked them for erased words."""
     return [one.path for one in summary.skipped if NoticeCode.ERASED_WORDS.marks(one.note)]
+
+
+def _is_moved(folder: FollowedFolder) -> bool:
+    """Tell a renamed folder from one on an unplugged drive, whose neighbours are gone too."""
+    try:
+        return not folder.is_mount and not folder.path.exists() and any(folder.path.parent.iterdir())
+    except OSError:
+        return False
 
 
 def _is_denied(folder: Path) -> bool:

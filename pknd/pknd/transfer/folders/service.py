@@ -132,6 +132,11 @@ class Folders:
         ]
         listing = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
+            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.marks(follower.note):
+                text = f"the followed folder {shown(path)} is missing or empty, so no changes come from it"
+                step = Notice("bring it back, or stop following it", NextStep(Step.LIST_FOLDERS))
+                fault, hint = (step, "") if follower.is_moved else ("", step)
+                alerts.append(Alert("folder-away", text, fault, hint, follower.away_since))
             if cause := next((file.cause for file in follower.others if file.cause), None):
                 text = f"a followed folder waits for {shown(cause.filename or path)}, which cannot be read"
                 alerts.append(Alert("folder-unread", text, listing))

@@ -83,7 +83,8 @@ async def warnings_of(request: web.Request) -> dict[str, Any]:
     alerts = [
         one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
     ]
-    return {"problems": services.problems(), "alerts": alerts}
+    defaults = await services.status.untold_defaults()
+    return {"problems": services.problems(), "alerts": alerts, "open_defaults": defaults}
 
 
 async def _seen(request: web.Request) -> web.StreamResponse:

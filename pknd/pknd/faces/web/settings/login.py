@@ -23,12 +23,12 @@ async def run_service(home: Path, act: Literal["show", "install", "remove"]) -> 
         DomainError: the system has no service manager, or it refused.
     """
     command = (sys.executable, "-P", "-m", "pkn_cli", "--home", str(home), "service", act, "--json")
-    output = (await output_of(*command, with_errors=True)).decode("utf-8", "replace")
     try:
+        output = (await output_of(*command, with_errors=True)).decode("utf-8", "replace")
         # The interpreter may print warnings around it.
         said = json.JSONDecoder().raw_decode(output, output.index("{"))[0]
-    except ValueError:
-        said = {"error": {"message": "the command gave no answer"}}
+    except (OSError, ValueError) as error:
+        said = {"error": {"message": f"the command gave no answer: {error}"}}
     if "error" in said:
         log.event("login.refused", act=act, reason=said["error"]["message"])
         raise DomainError(ErrorCode.CONFLICT, _NOT_REMOVED if act == "remove" else _NOT_INSTALLED)

@@ -21,7 +21,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.settings.login import run_service
 
-_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach")
+_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port")
 _SWITCHES = ("mdns", "hidden")
 _OPEN_ENDED = ("max_disk", "backup_folder")
 # The limits keep the address within the 8 KiB of a request line.
@@ -39,6 +39,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine/login", _login),
         web.post("/machine/nightly", _nightly),
         web.post("/machine/skip-release", _skip_release),
+        web.post("/machine/defaults", _dismiss_defaults),
         web.get("/meaning", _meaning),
         web.post("/meaning", _change_meaning),
         web.get("/recognition", _recognition),
@@ -85,6 +86,7 @@ async def _show(
         firewall=await asyncio.to_thread(_firewall_advice, peers),
         undelivered=await services.network.deliveries.undelivered(),
         trouble=trouble,
+        is_advanced="advanced" in request.query,
         at_login=at_login,
         login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
@@ -149,6 +151,13 @@ async def _skip_release(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     await face.services.newer_releases.dismiss()
     return go_to("/" if field(fields, "back") in ("/", "/circle") else "/machine")
+
+
+async def _dismiss_defaults(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    await face.services.status.dismiss_defaults()
+    return go_to("/machine?advanced=1#usual" if "change" in fields else "/")
 
 
 async def _meaning(request: web.Request) -> web.StreamResponse:

@@ -1,0 +1,51 @@
+"""The daemon's alerts, and notes that are told rarely."""
+
+from __future__ import annotations
+
+import math
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from pkn_cli.context import App, typed
+from pkn_cli.output.amounts import moment
+from pkn_cli.output.foreign import harmless
+from pkn_protocol.control.status import Status
+
+_UNAWARE_RELEASES = tuple(f"0.{minor}." for minor in range(1, 7))
+"""These daemons do not notice an upgrade. Reading the installed version would slow every status."""
+
+
+def print_alert(app: App, code: str, text: str, step: str, since: int | None) -> None:
+    app.say()
+    app.advise(f"{code}: {text}" + (f" (since {moment(since)})" if since else ""))
+    if step:
+        app.say(f"  → {harmless(step)}")
+
+
+def note_old_daemon(app: App, status: Status) -> None:
+    if status.version.startswith(_UNAWARE_RELEASES):
+        app.note(f"your daemon still runs {status.version}; to restart it: {typed('down')}; {typed('up')}")
+
+
+def note_defaults(app: App, status: Status) -> None:
+    """Tell each default once. A script does not use up the telling on a terminal."""
+    for default in status.defaults:
+        if is_due(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
+            change = typed(f"config set {default.setting} {default.other_value}")
+            app.note(f"{default.text}; to prevent that: {change}")
+
+
+def is_due(home: Path, name: str, seconds: float = math.inf) -> bool:
+    """Tell whether a hint has not appeared in this home for so long, and count it as shown now.
+
+    An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
+    """
+    stamp = home / f".told-{name}"
+    with suppress(OSError):
+        if 0 <= time.time() - stamp.stat().st_mtime < seconds:  # noqa: TID251
+            return False
+    with suppress(OSError):
+        stamp.touch(mode=0o600)
+    return True
