@@ -76,7 +76,7 @@ WORDS: Mapping[Step, str] = {
     Step.START: "start it with `{pkn} up`",
     Step.CHOOSE_NAME: "choose one with `{pkn} up --name NAME`",
     Step.STOP: "`{pkn} down` stops it",
-    Step.RESTART: "`{pkn} down`, then `{pkn} up` restarts pkn",
+    Step.RESTART: "type `{pkn} down`, then `{pkn} up`",
     Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
     Step.SHOW_WORDS: "`{pkn} identity recovery-words` shows them",
     Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",

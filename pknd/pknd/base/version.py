@@ -31,7 +31,7 @@ def replacement() -> DomainError | None:
         return None
     text = f"pkn was updated or removed while version {VERSION} runs, so parts of it may fail"
     return DomainError(
-        ErrorCode.INTERNAL, text, Notice("restart pkn, or else this computer", NextStep(Step.RESTART))
+        ErrorCode.INTERNAL, text, Notice("restart this computer, or just pkn", NextStep(Step.RESTART))
     )
 
 
