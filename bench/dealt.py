@@ -22,9 +22,9 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import claimed_score, relevance_of
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.library.search.local import statistics_of
-from pknd.library.search.matcher import Matchers
-from pknd.library.search.texts import no_text
+from pknd.finding.search.matching.local import statistics_of
+from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.ingest import Status, ingest

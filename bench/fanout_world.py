@@ -138,7 +138,7 @@ class World:
         return self.author[cid] not in self.doubts[peer]
 
     def statistics(self, query: Query, peer: int) -> Statistics:
-        """As `pknd.library.search.local.statistics_of`, of what one peer holds."""
+        """As `pknd.finding.search.matching.local.statistics_of`, of what one peer holds."""
         held = self.holds[peer] - self.in_vain[peer]
         frequencies = tuple(
             len({cid for stem in term.stems for cid in self.having.get(stem, ())} & held)

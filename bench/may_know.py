@@ -19,7 +19,7 @@ from bench.documents import COLLECTIONS, collection, is_there
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.library.search.answering import answering_notes
+from pknd.finding.search.matching.answering import answering_notes
 from pknd.storage.store.records.lookup import Filter
 
 _XQUAD = "xquad-en-en"

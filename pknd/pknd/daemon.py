@@ -13,6 +13,7 @@ from pknd.base.tasks import STREAKS, kept_up
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serving
 from pknd.faces.wiring import FacesWing
+from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import open_network
 from pknd.social.wiring import open_social
@@ -55,12 +56,13 @@ class Daemon:
         self.social = social = await open_social(storage)
         self.network = network = await open_network(storage, social)
         self.library = library = LibraryWing(storage, social, network)
-        self.transfer = transfer = TransferWing(storage, social, network, library, self._site)
-        self.faces = faces = FacesWing(storage, social, network, library, transfer, self.stop)
-        loops = network.loops | library.loops | storage.loops | transfer.loops | faces.loops
+        self.finding = finding = FindingWing(storage, social, network, library)
+        self.transfer = transfer = TransferWing(storage, social, network, library, finding, self._site)
+        self.faces = faces = FacesWing(storage, social, network, library, finding, transfer, self.stop)
+        loops = network.loops | library.loops | finding.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.recall(network.candidates)
-        await network.channel.start(storage.config.config.listen, library.peer_handlers)
+        await network.channel.start(storage.config.config.listen, finding.peer_handlers)
         log.event("daemon.listening", address=" ".join(network.directory.listening()))
         try:
             async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):
@@ -75,6 +77,7 @@ class Daemon:
             # Users and peers go first, so that nobody asks a part that is closed.
             await faces.browser.stop()
             await network.disconnect()
+            await finding.close()
             await library.close()
             await transfer.close()
             await network.close()

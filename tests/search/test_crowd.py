@@ -16,10 +16,10 @@ from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import parse_query
+from pknd.finding.search.matching.comments import with_commented
+from pknd.finding.search.matching.local import local_query, statistics_of
+from pknd.finding.search.matching.strangers import Strangers
 from pknd.library.remarks.views import comments_of
-from pknd.library.search.comments import with_commented
-from pknd.library.search.local import local_query, statistics_of
-from pknd.library.search.strangers import Strangers
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import Filter

@@ -16,8 +16,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.library.search.item_passages import passage_of
-from pknd.library.search.local import LocalHit, local_query, statistics_of
+from pknd.finding.search.matching.local import LocalHit, local_query, statistics_of
+from pknd.finding.search.presenting.item_passages import passage_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.ingest import Status, ingest

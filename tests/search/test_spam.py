@@ -23,8 +23,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, make_sketch
-from pknd.library.search.local import local_query, statistics_of
-from pknd.library.search.strangers import Strangers
+from pknd.finding.search.matching.local import local_query, statistics_of
+from pknd.finding.search.matching.strangers import Strangers
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter

@@ -1,7 +1,7 @@
 """The matcher as it serves a peer, on a bare database."""
 
-from pknd.library.search.matcher import Matchers
-from pknd.library.search.texts import no_text
+from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW

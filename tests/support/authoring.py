@@ -69,7 +69,7 @@ async def refused(act: Awaitable[object], code: str) -> str:
 
 
 async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
-    return [update async for update in daemon.library.queries.query(QueryRequest(query=words))][
+    return [update async for update in daemon.finding.queries.query(QueryRequest(query=words))][
         -1
     ].result.hits
 

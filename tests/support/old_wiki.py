@@ -149,7 +149,7 @@ async def full_inbox(folder: Path, stages: Stages) -> None:
     """Look around with so many unread mentions."""
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
         quiet, marks = await page(anna, "# Quiet\n\nNothing happens.\n"), count()
-        news, newest = anna.daemon.library.news, list[NewsLine]()
+        news, newest = anna.daemon.finding.news, list[NewsLine]()
 
         async def mention(pages: int) -> None:
             texts = (f"# Minutes {next(marks)}\n\n@Anna takes this.\n" for _ in range(pages))

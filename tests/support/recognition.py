@@ -72,7 +72,7 @@ async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> No
 
 async def hits(person: Inside, words: str) -> list[Hit]:
     request = QueryRequest(query=words, scope=Scope.LOCAL)
-    return list([update async for update in person.daemon.library.queries.query(request)][-1].result.hits)
+    return list([update async for update in person.daemon.finding.queries.query(request)][-1].result.hits)
 
 
 async def shown(person: Inside, item: str) -> ItemDetail:

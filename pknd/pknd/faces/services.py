@@ -17,6 +17,7 @@ from pkn_protocol.control.status import Alert, OpenDefault, Status
 from pkn_protocol.values import value_class
 from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.notifications.service import Notifications
+from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.newer_releases import NewerReleases
@@ -76,6 +77,7 @@ class Services:
     social: SocialWing
     network: NetworkWing
     library: LibraryWing
+    finding: FindingWing
     transfer: TransferWing
     status: StatusService
     review: ReviewService

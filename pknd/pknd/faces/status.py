@@ -11,6 +11,7 @@ from pknd.base.crashes import crash_alerts
 from pknd.base.version import VERSION
 from pknd.faces.alerts import AlertList
 from pknd.faces.review import old_trust
+from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.service import fetching_of
 from pknd.network.wiring import NetworkWing
@@ -33,9 +34,15 @@ class StatusReport(AlertList):
     """Report on the daemon as a whole."""
 
     def __init__(
-        self, storage: StorageWing, social: SocialWing, network: NetworkWing, library: LibraryWing
+        self,
+        storage: StorageWing,
+        social: SocialWing,
+        network: NetworkWing,
+        library: LibraryWing,
+        finding: FindingWing,
     ) -> None:
         self._storage, self._social, self._network, self._library = storage, social, network, library
+        self._finding = finding
         super().__init__(env := storage.env)
         self._config, self._people = storage.config, social.people
         self._since = env.monotonic()
@@ -109,7 +116,7 @@ class StatusReport(AlertList):
             alerts=await self.alerts(),
             defaults=await self.defaults(),
             old_trust=self.old_trust(),
-            meaning=await self._library.meaning.state(),
+            meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),
             undelivered=await self._network.deliveries.checked(),
             last_heard=await self._network.deliveries.last_heard(),

@@ -12,6 +12,7 @@ from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
 from pknd.faces.web.interface import WebInterface
+from pknd.finding.wiring import FindingWing
 from pknd.library.deleting.missed_edits import missed_edit_alerts
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
@@ -29,6 +30,7 @@ class FacesWing:
         social: SocialWing,
         network: NetworkWing,
         library: LibraryWing,
+        finding: FindingWing,
         transfer: TransferWing,
         stop: Callable[[], None],
     ) -> None:
@@ -41,17 +43,18 @@ class FacesWing:
             env,
             config,
             people,
-            library.news,
+            finding.news,
             is_catching_up=lambda: not sync.is_caught_up() or network.mailboxes.is_reading(),
             sign_in=self.browser.open,
         )
         self.newer_releases = NewerReleases(env.store, config, people)
-        self.report = report = StatusReport(storage, social, network, library)
+        self.report = report = StatusReport(storage, social, network, library, finding)
         self.loops = {"notifications": self.notifications.run, "alerts": report.run}
         self.services: Services = Services(
             social,
             network,
             library,
+            finding,
             transfer,
             report,
             self.review,
@@ -69,7 +72,7 @@ class FacesWing:
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(lambda: env.store.read(missed_edit_alerts))
-        report.add_check(library.meaning.alerts)
+        report.add_check(finding.meaning.alerts)
         report.add_check(library.recognition.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.mailboxes.alerts)

@@ -1,4 +1,4 @@
-"""Writing, reading and finding items: pages, notes, questions, bookmarks and files.
+"""Writing and reading items: pages, notes, questions, bookmarks and files.
 
 Each subpackage covers one subject, such as links. The module `items.py` is the entry point for the front
 ends. A newcomer should start with `publishing/publisher.py`.

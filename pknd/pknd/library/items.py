@@ -139,8 +139,6 @@ class Items:
         web_pages: WebPageFetcher,
         *,
         holders: Callable[[], Holders],
-        related: RelatedTo,
-        passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
         clock_warning: Callable[[], str | None] = lambda: None,
     ) -> None:
         self._env = env
@@ -157,8 +155,6 @@ class Items:
         self.mentions = Mentions(env, people)
         self.attaching = Attaching(env, publisher, self.contents)
         self.documents = DocumentPages(env, publisher, self.contents, self.attaching, media)
-        self._related = related
-        self._passing = passing
         self._media = media
         self._web_pages = web_pages
         self._appending = asyncio.Lock()
@@ -168,6 +164,12 @@ class Items:
         self.deleting = Deleting(env, publisher, self.erasing, self.retracting)
         self.old_versions = OldVersions(env, publisher, self.deleting)
         self._clock_warning = clock_warning
+
+    def wire(
+        self, *, related: RelatedTo, passing: Callable[[sqlite3.Connection, Held], Passing | None]
+    ) -> None:
+        """Take the parts of an item's details that the wing `finding` works out."""
+        self._related, self._passing = related, passing
 
     async def publish(self, request: PublishRequest) -> Published:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from pknd.base.tasks import Loop
+from pknd.finding.wiring import FindingWing
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.contents.verifier import Verifier
 from pknd.library.wiring import LibraryWing
@@ -34,6 +35,7 @@ class TransferWing:
         social: SocialWing,
         network: NetworkWing,
         library: LibraryWing,
+        finding: FindingWing,
         site: Callable[[], Awaitable[str]],
     ) -> None:
         env, config, people, publisher = storage.env, storage.config, social.people, library.publisher
@@ -47,7 +49,7 @@ class TransferWing:
             self.feed_reader,
             library.items.deleting,
             Enclosures(env, publisher, library.http),
-            library.news,
+            finding.news,
         )
         importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config)
@@ -59,7 +61,7 @@ class TransferWing:
         )
         self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher))
         self.exports = Exports(env, people, library.items.contents)
-        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, library.queries), site)
+        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, finding.queries), site)
         self.loops: dict[str, Loop] = {
             "feeds": partial(refresher.run, network.caught_up_with_devices),
             "folders": self.folders.run,

@@ -114,8 +114,8 @@ async def kept(who: Inside) -> list[ItemSummary]:
 
 
 async def news(who: Inside) -> list[NewsLine]:
-    found = await who.daemon.library.news.news(limit=100, bundled=True)
-    await who.daemon.library.news.seen(found.upto)
+    found = await who.daemon.finding.news.news(limit=100, bundled=True)
+    await who.daemon.finding.news.seen(found.upto)
     return list(found.lines)
 
 

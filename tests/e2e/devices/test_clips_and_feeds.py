@@ -74,7 +74,7 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
                 await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
                 await settle()
                 assert await entries(laptop) == await entries(desk)
-                assert (await laptop.daemon.library.news.news(limit=9, bundled=True)).total == 2
+                assert (await laptop.daemon.finding.news.news(limit=9, bundled=True)).total == 2
                 assert (await refreshed(laptop.daemon)).new == 0
             site.answers["/rss"] = feed(5)
             await refreshed(desk.daemon)
@@ -101,7 +101,7 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
 
 async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) -> None:
     async with serving() as site, Inside("Anna", tmp_path).running() as anna:
-        site.answers["/rss"], news, feeds = feed(12), anna.library.news, anna.transfer.feeds
+        site.answers["/rss"], news, feeds = feed(12), anna.finding.news, anna.transfer.feeds
         await feeds.add(AddFeedRequest(site.url("/rss")))
         found = await news.news(limit=50, bundled=True)
         await news.seen(found.upto, entries=[line.item.item for line in found.lines])

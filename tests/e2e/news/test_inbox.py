@@ -67,7 +67,7 @@ async def show(who: Inside, ref: str) -> ItemDetail:
 
 
 async def inbox(who: Inside, *, seen: bool = False) -> list[tuple[str, str, int]]:
-    news = await who.daemon.library.news.news(limit=100, bundled=True, seen=seen)
+    news = await who.daemon.finding.news.news(limit=100, bundled=True, seen=seen)
     return [
         ((one.comment or one.item).author_name, "mention" if one.mention else one.remark, one.count)
         for one in news.lines
@@ -111,7 +111,7 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     for number in range(7):
         await reaches(await write(anna, f"# Minutes {number}\n\n@Chiara was there."), chiara)
     assert await inbox(chiara) == [("Anna", "mention", 7)]
-    assert await chiara.daemon.library.news.unread() == 1
+    assert await chiara.daemon.finding.news.unread() == 1
 
     checklist = await reaches(await write(anna, "# Checklist\n\nA tpyo."), bruno, chiara)
     await reaches(await edit(bruno, checklist, "# Checklist\n\nA typo."), chiara)

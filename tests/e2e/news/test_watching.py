@@ -47,7 +47,7 @@ async def delete(who: Inside, item: str, *, for_good: bool = False) -> None:
 async def told(who: Inside) -> set[tuple[object, ...]]:
     """Read the news of the watches, and mark all as seen."""
     await settle()
-    feed = who.daemon.library.news
+    feed = who.daemon.finding.news
     news = await feed.news(limit=100, bundled=False)
     assert await feed.unread(bundled=False) == sum(one.personal for one in news.lines)
     await feed.seen(news.upto)
@@ -62,14 +62,14 @@ async def told(who: Inside) -> set[tuple[object, ...]]:
 
 async def watched(who: Inside) -> set[tuple[str | None, str]]:
     await settle()
-    found = await who.daemon.library.watching.listed()
+    found = await who.daemon.finding.watching.listed()
     return {(one.circle, one.title if one.item else one.folder) for one in found}
 
 
 @pytest.mark.slow
 async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
-        watching = bruno.daemon.library.watching
+        watching = bruno.daemon.finding.watching
         rota, lamps = await write(anna, "Rota", "ops/night"), await write(anna, "Lamps", "ops")
         menu, other = await write(anna, "Menu", "canteen"), await write(anna, "Other", "canteen")
         await settle()
@@ -118,7 +118,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
             await told(laptop)
             await change(anna, other, "plum", "nut")
             assert await told(laptop) == await told(bruno) == {("Other", 4)}
-            await laptop.daemon.library.watching.end(WatchedRequest(folder="site/running"))
+            await laptop.daemon.finding.watching.end(WatchedRequest(folder="site/running"))
             assert await watched(bruno) == {(CIRCLE, "Menu")}
         assert await watched(anna) == set()
 
@@ -126,7 +126,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
 @pytest.mark.slow
 async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_author(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Carl") as (anna, bruno, carl):
-        feed = bruno.daemon.library.news
+        feed = bruno.daemon.finding.news
 
         async def entries() -> set[tuple[str, object]]:
             await settle()
@@ -137,7 +137,7 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
         (file := tmp_path / "map.bin").write_bytes(bytes(range(256)))
         drawn = await anna.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))
         await settle()
-        await bruno.daemon.library.watching.begin(WatchedRequest(circle=CIRCLE))
+        await bruno.daemon.finding.watching.begin(WatchedRequest(circle=CIRCLE))
         await anna.daemon.library.items.edit(drawn.item, EditRequest(title="Map"))
         # A file has no difference to lead to.
         assert await told(bruno) == {("Map", "version")}

@@ -55,7 +55,7 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
                     await daemon.social.people.untrust("peer")
             await daemon.network.retention.maintain()
             request = QueryRequest(query="turbulence", scope=Scope.LOCAL)
-            last = [update async for update in daemon.library.queries.query(request)][-1]
+            last = [update async for update in daemon.finding.queries.query(request)][-1]
             assert "Before" in [hit.title for hit in last.result.hits]
 
             ballast.unlink()

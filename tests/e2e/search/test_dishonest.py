@@ -152,7 +152,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert daemon.network.channel.connections
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
-        [hit] = [update async for update in daemon.library.queries.query(request)][-1].result.hits
+        [hit] = [update async for update in daemon.finding.queries.query(request)][-1].result.hits
         assert (hit.title, hit.doubted) == ("Buns", True)
 
 

@@ -33,7 +33,7 @@ ALL_ROUNDS_S = ROUNDS * BACKGROUND_EVERY_S
 async def found(daemon: Daemon) -> list[tuple[str, float]]:
     """Titles and the factor `claim`, best first."""
     request = QueryRequest(query="turbulence", scope=Scope.LOCAL, explain=True)
-    last = [update async for update in daemon.library.queries.query(request)][-1]
+    last = [update async for update in daemon.finding.queries.query(request)][-1]
     return [(hit.title, (hit.explain or {})["claim"]) for hit in last.result.hits]
 
 

@@ -21,12 +21,12 @@ from pkn_cli.assistants import Allowed, server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
+from pknd.finding.search.meaning.indexer import sentences_in
+from pknd.finding.search.meaning.model import Model
+from pknd.finding.search.second_try import final_result
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import LENGTH, PUBLISHED, fingerprint
 from pknd.formats.hub.download import CONFIG, WEIGHTS, Download, ModelError
-from pknd.library.search.meaning.indexer import sentences_in
-from pknd.library.search.meaning.model import Model
-from pknd.library.search.second_try import final_result
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
 from tests.support.inside import Inside
@@ -39,7 +39,7 @@ from tests.support.settling import settle
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
-PATIENCE = "pknd.library.search.meaning.model._ANSWER_SECONDS"
+PATIENCE = "pknd.finding.search.meaning.model._ANSWER_SECONDS"
 DAYS_OFF = "How many days off do I get?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
 BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
@@ -63,7 +63,7 @@ def _patience_for_a_busy_machine(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def ask(person: Inside, words: str, **more: Any) -> QueryResult:
-    return await final_result(person.daemon.library.queries.query(QueryRequest(words, **more)))
+    return await final_result(person.daemon.finding.queries.query(QueryRequest(words, **more)))
 
 
 async def found(person: Inside, words: str, **more: Any) -> list[str]:
@@ -73,7 +73,7 @@ async def found(person: Inside, words: str, **more: Any) -> list[str]:
 async def embedded(person: Inside) -> int:
     """Let the model embed all items, and count them."""
     await settle()
-    state = await person.daemon.library.meaning.state()
+    state = await person.daemon.finding.meaning.state()
     assert state.ready and state.done == state.total, state
     return state.done
 
@@ -121,7 +121,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert not hit.by_meaning
         assert "Similar meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
-        experts = await anna.daemon.library.discovering.who(WhoRequest(DAYS_OFF))
+        experts = await anna.daemon.finding.discovering.who(WhoRequest(DAYS_OFF))
         assert [one.author_name for one in experts.people] == ["Bruno"]
 
         for binding in ("-weeks", '-"paid leave"', '"days off"', "tag:food", "kind:file"):
@@ -135,7 +135,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
         assert await embedded(anna) == 3
         assert await found(anna, "making bread") == []
-        related = await anna.daemon.library.discovering.related(bread, limit=5)
+        related = await anna.daemon.finding.discovering.related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
 
         workers()[0].kill()

@@ -45,7 +45,7 @@ def requests(monkeypatch):
         noted.append((connection.peer.device, fetch.ids[0]))
         return fetch_records(connection, fetch, **options)
 
-    monkeypatch.setattr("pknd.library.copies.service.fetch_records", noting)
+    monkeypatch.setattr("pknd.finding.copies.service.fetch_records", noting)
     return noted
 
 
@@ -265,7 +265,7 @@ def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
     anna, _, bea, _ = chain
     item, erasures = publish(bea), list[object]()
     opened(anna)
-    monkeypatch.setattr("pknd.library.copies.records.erasure_needed", erasures.append)
+    monkeypatch.setattr("pknd.finding.copies.records.erasure_needed", erasures.append)
     for line in "Rinse.", "Dry.":
         do(bea, "edit", item, "--append", line)
         assert line in anna.pkn("show", item)["text"]

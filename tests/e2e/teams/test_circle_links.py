@@ -44,7 +44,7 @@ async def members(person: Inside) -> list[str]:
 
 
 async def news(person: Inside) -> list[tuple[str, bool, bool]]:
-    told = await person.daemon.library.news.news(limit=9, bundled=True)
+    told = await person.daemon.finding.news.news(limit=9, bundled=True)
     return [(one.name, one.present, one.trusted) for one in told.members]
 
 

@@ -40,7 +40,7 @@ pytestmark = pytest.mark.slow
 async def news(daemon: Daemon, circle: str | None = None) -> set[str]:
     return {
         line.item.title
-        for line in (await daemon.library.news.news(limit=20, bundled=False, circle=circle)).lines
+        for line in (await daemon.finding.news.news(limit=20, bundled=False, circle=circle)).lines
     }
 
 
@@ -114,10 +114,10 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
         await settle()
         assert await news(c) == {"Inside", "Outside"}
-        updates = [one async for one in c.library.queries.query(QueryRequest("text", circle="garden"))]
+        updates = [one async for one in c.finding.queries.query(QueryRequest("text", circle="garden"))]
         assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
         assert await news(c, "garden") == {"Inside"}
-        await c.library.news.seen((await c.library.news.news(limit=20, bundled=False)).upto, "garden")
+        await c.finding.news.seen((await c.finding.news.news(limit=20, bundled=False)).upto, "garden")
         assert await news(c) == {"Outside"}
 
         await c.library.remarks.rate(inside, 5)
@@ -138,7 +138,7 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         await settle()
         assert titles(anna) == titles(bruno) == titles(chiara) == {"Inside", "Outside", "Our plan"}
         await note(anna, "For friends")
-        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.library.queries).choose(
+        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.finding.queries).choose(
             FeedChoice(audience="Garden", everybody=True)
         )
         assert {one.title for one in feed.items} == {"Inside", "Outside", "Our plan"}

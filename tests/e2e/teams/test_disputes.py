@@ -42,7 +42,7 @@ async def alerts(person: Inside) -> str:
 
 
 async def news(person: Inside) -> News:
-    return await person.daemon.library.news.news(limit=20, bundled=True)
+    return await person.daemon.finding.news.news(limit=20, bundled=True)
 
 
 async def start_page(person: Inside) -> str:

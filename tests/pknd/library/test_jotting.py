@@ -28,5 +28,5 @@ async def test_lines_are_appended_to_an_old_note_which_keeps_its_date(tmp_path: 
         for (first, last), count in periods.items():
             assert len((await items.listed(ListFilter(dated_from=first, dated_until=last))).items) == count
             asked = QueryRequest("oats", scope=Scope.LOCAL, dated_from=first, dated_until=last)
-            *_, final = [update async for update in ann.library.queries.query(asked)]
+            *_, final = [update async for update in ann.finding.queries.query(asked)]
             assert len(final.result.hits) == count

@@ -199,14 +199,14 @@ def _items(router: Router, to: Services) -> None:
     bind(pages.DROP_HISTORY, to.library.items.old_versions.drop)
     bind(comments.COMMENT, to.library.items.comment)
     bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.library.remarks.comment(ref, asked)))
-    bind(enclosures.PREVIEW_ENCLOSURE, to.library.note_answers.preview)
-    bind(enclosures.ENCLOSE, lambda ref, asked: located(to.library.note_answers.send(ref, asked)))
-    bind(enclosures.INTRODUCE, lambda ref, asked: located(to.library.introductions.introduce(ref, asked)))
+    bind(enclosures.PREVIEW_ENCLOSURE, to.finding.note_answers.preview)
+    bind(enclosures.ENCLOSE, lambda ref, asked: located(to.finding.note_answers.send(ref, asked)))
+    bind(enclosures.INTRODUCE, lambda ref, asked: located(to.finding.introductions.introduce(ref, asked)))
     bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
     bind(remarks.TAG, to.library.remarks.tag)
     bind(recognition.CORRECT, to.library.corrections.correct)
-    bind(remarks.SHARE, to.library.referrals.share)
+    bind(remarks.SHARE, to.finding.referrals.share)
 
 
 def _shelf(router: Router, to: Services) -> None:
@@ -244,8 +244,8 @@ def _signing(router: Router, to: Services) -> None:
 def _finding(router: Router, to: Services) -> None:
     async def watch(asked: news.WatchedRequest) -> news.Watched:
         if asked.item:
-            await to.library.copies.open(asked.item)
-        return await to.library.watching.begin(asked)
+            await to.finding.copies.open(asked.item)
+        return await to.finding.watching.begin(asked)
 
     bind = router.bind
     bind(collections.TREE, to.library.collections.tree)
@@ -255,26 +255,26 @@ def _finding(router: Router, to: Services) -> None:
     bind(drafts.DRAFTS, to.library.drafts.listed)
     bind(drafts.DISCARD_DRAFT, to.library.drafts.discard)
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
-    bind(query.QUERY, to.library.queries.query)
-    router.bind_any(discovering.WHO, to.library.discovering.who, whole=False)
-    bind(discovering.RELATED, lambda ref, asked: to.library.discovering.related(ref, limit=asked.limit))
+    bind(query.QUERY, to.finding.queries.query)
+    router.bind_any(discovering.WHO, to.finding.discovering.who, whole=False)
+    bind(discovering.RELATED, lambda ref, asked: to.finding.discovering.related(ref, limit=asked.limit))
     bind(
         news.NEWS,
-        lambda asked: to.library.news.news(
+        lambda asked: to.finding.news.news(
             limit=asked.limit, bundled=asked.bundle, circle=asked.circle, seen=asked.seen
         ),
     )
     bind(
         news.FOLLOW_NEWS,
-        lambda asked: to.library.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
+        lambda asked: to.finding.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
     )
-    bind(news.MARK_SEEN, lambda asked: to.library.news.seen(asked.upto, asked.circle, asked.entries))
-    bind(news.WATCH, to.library.news.watch)
-    bind(news.WATCHES, to.library.news.watches)
-    bind(news.SAVE_WATCH, to.library.news.save)
-    bind(news.REMOVE_WATCH, to.library.news.remove)
+    bind(news.MARK_SEEN, lambda asked: to.finding.news.seen(asked.upto, asked.circle, asked.entries))
+    bind(news.WATCH, to.finding.news.watch)
+    bind(news.WATCHES, to.finding.news.watches)
+    bind(news.SAVE_WATCH, to.finding.news.save)
+    bind(news.REMOVE_WATCH, to.finding.news.remove)
     bind(news.BEGIN_WATCHING, watch)
-    bind(news.END_WATCHING, to.library.watching.end)
+    bind(news.END_WATCHING, to.finding.watching.end)
 
 
 def _transfer(router: Router, to: Services) -> None:

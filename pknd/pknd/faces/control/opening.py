@@ -5,7 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from pknd.library.copies.service import Copies
+from pknd.finding.copies.service import Copies
 
 
 def opening_results(copies: Copies) -> Middleware:

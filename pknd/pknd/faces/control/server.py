@@ -118,7 +118,7 @@ def bind(path: Path) -> ControlListener:
 
 def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
     application = web.Application(
-        middlewares=[own_user_only, errors_as_json, opening_results(services.library.copies)],
+        middlewares=[own_user_only, errors_as_json, opening_results(services.finding.copies)],
         client_max_size=0,
     )
     application.on_response_prepare.append(partial(_add_headers, services))

@@ -14,7 +14,7 @@ from pkn_protocol.search.news import Reason
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.faces.notifications.wording import Notification, word_burst, word_news, word_request
-from pknd.library.news.service import LineReader, NewsFeed
+from pknd.finding.news.service import LineReader, NewsFeed
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment

@@ -14,7 +14,7 @@ from pkn_system import system
 from pknd.base import log
 from pknd.base.tasks import Tasks, kept_up
 from pknd.base.wakeup import Wakeup
-from pknd.library.news.service import NewsFeed
+from pknd.finding.news.service import NewsFeed
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

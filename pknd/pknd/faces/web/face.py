@@ -198,7 +198,7 @@ class Face:
     ) -> None:
         self.services = services
         self.social, self.network = services.social, services.network
-        self.library, self.transfer = services.library, services.transfer
+        self.library, self.finding, self.transfer = services.library, services.finding, services.transfer
         self.gate = gate
         self.phones = phones
         self.now = now

@@ -140,7 +140,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
         _errors_as_views,
         inbox.counted,
         SentForms(face, acts).once,
-        opening_results(face.library.copies),
+        opening_results(face.finding.copies),
     ]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
     made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)

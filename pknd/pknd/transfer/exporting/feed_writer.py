@@ -16,12 +16,12 @@ from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
 from pkn_protocol.values import value_class
+from pknd.finding.search.second_try import final_result
+from pknd.finding.search.service import Queries
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import note_saved
 from pknd.library.items import Items
-from pknd.library.search.second_try import final_result
-from pknd.library.search.service import Queries
 from pknd.library.versions.unshown import unshown_in
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC

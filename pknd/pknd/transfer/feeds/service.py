@@ -32,6 +32,7 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
+from pknd.finding.news.service import NewsFeed
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
@@ -40,7 +41,6 @@ from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.deleting.service import Deleting
 from pknd.library.links.joined_files import downloads_of, is_recording
-from pknd.library.news.service import NewsFeed
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
 from pknd.storage.store.records.lookup import Held, get_row

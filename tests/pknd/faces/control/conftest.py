@@ -234,7 +234,7 @@ def services(script: Script, home: Home) -> Services:
         def __getattr__(self, name: str) -> object:
             return every
 
-    given: dict[str, Any] = dict.fromkeys(("social", "network", "library", "transfer"), Wing())
+    given: dict[str, Any] = dict.fromkeys(("social", "network", "library", "finding", "transfer"), Wing())
     given |= dict.fromkeys(("status", "review", "notifications", "mailboxes", "newer_releases"), every)
     return Services(**given, browser=every, phones=every, stop=script.stopped.set, problems=tuple)
 

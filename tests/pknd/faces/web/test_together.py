@@ -60,7 +60,7 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
         await anns.send(f"/items/{note}/merge", suggestion=(await seen(ann, note)).comments[0].id)
         await reads(ben, note, changed)
         await has_states(ben, note, "accepted")
-        told = (await ben.library.news.news(limit=9, bundled=False)).lines
+        told = (await ben.finding.news.news(limit=9, bundled=False)).lines
         assert [one.remark for one in told if one.item.item == note] == ["accepted"]
 
         await ann.social.circles.remove("team", CircleRequest(("Ben",)))

@@ -103,7 +103,7 @@ async def test_a_mailbox_carries_the_taking_back_to_a_team_that_lacks_the_new_it
         kept = await ben.daemon.library.items.show("Router (kept)", fetch=False, timeout_s=0, hidden=True)
         assert "counter %%ask Ann%%" in str(kept.for_editor().text)
         assert "kept-after-move" in [
-            line.event for line in (await ben.daemon.library.news.news(limit=9, bundled=True)).lines
+            line.event for line in (await ben.daemon.finding.news.news(limit=9, bundled=True)).lines
         ]
     async with awake(ann):
         await lists(ann.daemon, "Router:public")

@@ -43,7 +43,7 @@ async def erase_words(admin, words="qqsesame7"):
 
 
 async def events(person):
-    return {line.event for line in (await person.daemon.library.news.news(limit=100, bundled=True)).lines} - {
+    return {line.event for line in (await person.daemon.finding.news.news(limit=100, bundled=True)).lines} - {
         ""
     }
 

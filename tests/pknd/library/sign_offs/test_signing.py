@@ -174,7 +174,9 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
         detail = await seen(ann.daemon, item)
         assert detail.sign_offs is not None and (detail.versions, detail.comment_count) == (1000, 0)
         assert [(one.signed, one.asked) for one in detail.sign_offs.requests] == [(498, 500)]
-        assert not any(one.comment for one in (await library.news.news(limit=100, bundled=False)).lines)
+        assert not any(
+            one.comment for one in (await ann.daemon.finding.news.news(limit=100, bundled=False)).lines
+        )
         proof = await library.sign_offs.proof(item, ProofRequest())
         assert len(check_proof(proof.content.encode()).file.marks) == 499
         async with browser_of(ann.daemon) as browser:

@@ -69,7 +69,7 @@ async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(
             return count(new) > 0
 
         await until("the first records", look)
-        async for update in b.library.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
+        async for update in b.finding.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
             if update.result.hits and not answered_at:
                 answered_at = count(new)
         assert answered_at > 0

@@ -15,7 +15,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
-from pknd.library.search.local import statistics_of
+from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest

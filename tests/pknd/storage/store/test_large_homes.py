@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from pknd.library.search.local import admitted
+from pknd.finding.search.matching.local import admitted
 from pknd.storage.store.contents.blocks import missing_payloads
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.batch import Arrival, ingest_many

@@ -68,11 +68,11 @@ async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Sit
         # The same address is the same feed.
         assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))).known == (feed,)
 
-        [line] = (await daemon.library.news.news(limit=1, bundled=True)).lines
+        [line] = (await daemon.finding.news.news(limit=1, bundled=True)).lines
         assert (line.feed, line.count, line.item.title) == ("Wind", 3, "Entry 3")
         assert (line.item.audience, line.item.tags) == ("private", ("sea",))
         asked = QueryRequest("petrel", scope=Scope.LOCAL)
-        *_, last = [update async for update in daemon.library.queries.query(asked)]
+        *_, last = [update async for update in daemon.finding.queries.query(asked)]
         assert [hit.title for hit in last.result.hits] == ["Entry 3"]
 
         # What the user wrote is not hidden behind what sites write.
@@ -97,8 +97,8 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
     async with ann.running() as daemon:
         await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         first = await entries_of(daemon)
-        news = await daemon.library.news.news(limit=10, bundled=True)
-        await daemon.library.news.seen(news.upto)
+        news = await daemon.finding.news.news(limit=10, bundled=True)
+        await daemon.finding.news.seen(news.upto)
 
         # Another feed of the site has the same entry.
         assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/other")))).entries == 1
@@ -120,7 +120,7 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
         # What the user has edited is theirs.
         assert now["Mine"].id == edited.id
         # A correction is no news.
-        assert not (await daemon.library.news.news(limit=10, bundled=True)).lines
+        assert not (await daemon.finding.news.news(limit=10, bundled=True)).lines
 
 
 async def test_entries_expire_unless_somebody_wants_them(

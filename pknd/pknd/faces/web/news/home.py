@@ -38,7 +38,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
     if not on_phone and await services.library.identity.awaits_name():
         return go_to("/welcome")
     news, mine, questions = await asyncio.gather(
-        services.library.news.news(limit=_NEWS_LINES, bundled=True),
+        services.finding.news.news(limit=_NEWS_LINES, bundled=True),
         services.library.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
     )
@@ -69,7 +69,7 @@ async def own_home(request: web.Request) -> web.StreamResponse:
 
 async def needs_own_home(face: Face) -> bool:
     """Tell whether a name is missing, or a change of rights must not wait until the user opens the inbox."""
-    news = await face.library.news.news(limit=1, bundled=True)
+    news = await face.finding.news.news(limit=1, bundled=True)
     if news.roles or news.refused or news.trusting or not all(one.present for one in news.members):
         return True
     return await face.library.identity.awaits_name()
@@ -93,7 +93,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     upto = field(fields, "upto")
     if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.library.news.seen(int(upto), entries=field(fields, "entries").split())
+    await face.finding.news.seen(int(upto), entries=field(fields, "entries").split())
     return go_to("/inbox" if "inbox" in fields else "/")
 
 
@@ -126,7 +126,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def current() -> str:
-        news = await face.library.news.news(limit=_NEWS_LINES, bundled=True)
+        news = await face.finding.news.news(limit=_NEWS_LINES, bundled=True)
         return _digest(news, await _questions(face), await face.network.deliveries.undelivered())
 
     return await send_changes(request, current)

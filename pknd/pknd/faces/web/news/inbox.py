@@ -28,14 +28,14 @@ async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
 
 async def read_entries(request: web.Request, item: str) -> bool:
     """Mark the news about an item as read, and tell whether there were any."""
-    news = request.app[FACE].library.news
+    news = request.app[FACE].finding.news
     if has_news := is_read(request) and await news.opened(item):
         request[UNREAD] = await _count(request)
     return has_news
 
 
 async def _count(request: web.Request) -> int:
-    news = request.app[FACE].library.news
+    news = request.app[FACE].finding.news
     return await news.unread() + len(await news.to_read())
 
 
@@ -50,7 +50,7 @@ def _is_navigation(request: web.Request) -> bool:
 
 async def _inbox(request: web.Request) -> web.StreamResponse:
     face, every = request.app[FACE], "all" in request.query
-    feed = face.library.news
+    feed = face.finding.news
     news, skip = await feed.news(limit=MOST_LINES, bundled=True), number(request.query, "skip")
     personal = await feed.personal(limit=_LINES, bundled=not every, skip=skip)
     shown = min(max(number(request.query, "earlier"), _LINES), MOST_LINES)
@@ -74,7 +74,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
-        news = await request.app[FACE].library.news.news(limit=MOST_LINES, bundled=True)
+        news = await request.app[FACE].finding.news.news(limit=MOST_LINES, bundled=True)
         return _digest(news)
 
     return await send_changes(request, current)

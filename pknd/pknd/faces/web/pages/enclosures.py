@@ -36,7 +36,7 @@ async def _enclose(request: web.Request) -> web.StreamResponse:
         problem = "nothing was sent yet: look at the changed copy first" if field(fields, "send") else ""
     elif field(fields, "send"):
         try:
-            sent = await face.library.note_answers.send(
+            sent = await face.finding.note_answers.send(
                 request.match_info["item"], EncloseRequest(text, words)
             )
             return face.saved(request, f"/items/{sent.item}", sent.warnings)
@@ -55,7 +55,7 @@ async def _preview(
     request: web.Request, wanted: PreviewRequest, words: str = "", problem: str = ""
 ) -> web.Response:
     face = request.app[FACE]
-    preview = await face.library.note_answers.preview(request.match_info["item"], wanted)
+    preview = await face.finding.note_answers.preview(request.match_info["item"], wanted)
     text = await asyncio.to_thread(
         with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
     )
@@ -76,7 +76,7 @@ async def _introduce(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     wanted = IntroduceRequest(field(fields, "text").strip(), field(fields, "sure") == "yes")
     try:
-        sent = await face.library.introductions.introduce(request.match_info["item"], wanted)
+        sent = await face.finding.introductions.introduce(request.match_info["item"], wanted)
     except DomainError as error:
         if error.code != ErrorCode.UNCONFIRMED:
             raise

@@ -143,7 +143,7 @@ async def _share(sent: web.Request) -> web.StreamResponse:
         field(fields, "to") or "trusted", field(fields, "note").strip(), field(fields, "onward") == "yes"
     )
     try:
-        shared = await face.library.referrals.share(ref, request)
+        shared = await face.finding.referrals.share(ref, request)
     except Overtaken as error:
         return _overtaken(sent, error, request.note)
     if shared.kind == Kind.QUESTION:

@@ -10,7 +10,7 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
 from pknd.faces.web.face import FACE, field
-from pknd.library.search.second_try import final_result
+from pknd.finding.search.second_try import final_result
 
 _TEXTS, _PEOPLE, _WORDS = 4, 3, 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
@@ -47,12 +47,12 @@ async def _question(request: web.Request) -> web.StreamResponse:
     if not any(map(str.isalnum, words)):
         return web.Response(content_type="text/html")
     result = await final_result(
-        services.library.queries.query(
+        services.finding.queries.query(
             QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True)
         )
     )
     experts = (
-        await services.library.discovering.who(
+        await services.finding.discovering.who(
             WhoRequest(words, audience=request.query.get("to"), question=True)
         )
     ).people

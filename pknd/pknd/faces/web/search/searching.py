@@ -34,7 +34,7 @@ from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import telling_tags
 from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
-from pknd.library.search.second_try import final_result
+from pknd.finding.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
 
@@ -167,7 +167,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     scope = Scope.EVERYONE if wanted.everyone else Scope.LOCAL if wanted.only else Scope.HORIZON
     is_local = is_live or not wanted.words
     asking = (
-        () if is_local else face.library.queries.recipients(scope, wanted.team).likely_names(wanted.words)
+        () if is_local else face.finding.queries.recipients(scope, wanted.team).likely_names(wanted.words)
     )
     wait_ms = min(1000 * number(request.query, "wait"), MOST_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
@@ -226,7 +226,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
-        model=await face.library.queries.fitting_model() if result and result.meaning_may_help else "",
+        model=await face.finding.queries.fitting_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
@@ -280,7 +280,7 @@ async def _save(request: web.Request) -> web.StreamResponse:
         ),
     )
     suffix = "".join(f", {part}" for part in filters)[: WATCH_NAME_CHARS // 2]
-    await face.library.news.save(wanted.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
+    await face.finding.news.save(wanted.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
     return go_to("/watched#searches")
 
 
@@ -299,7 +299,7 @@ async def _switch(request: web.Request) -> web.StreamResponse:
 async def _forget(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    await face.library.news.remove(request.match_info["name"])
+    await face.finding.news.remove(request.match_info["name"])
     return go_to("/watched")
 
 
@@ -313,7 +313,7 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
     result = await _answer(face, ask)
     last, mistyped = normal_form(typed.split()[-1]), {one.word for one in result.corrected}
     may_be_unfinished = mistyped == {last} if mistyped else all(hit.by_meaning for hit in result.hits)
-    if may_be_unfinished and await face.library.queries.is_beginning(last):
+    if may_be_unfinished and await face.finding.queries.is_beginning(last):
         completed = await _answer(face, begun)
         if completed.hits and not completed.corrected:
             return replace(
@@ -384,7 +384,7 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
 
 
 async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
-    return await final_result(face.library.queries.query(ask))
+    return await final_result(face.finding.queries.query(ask))
 
 
 def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
@@ -400,5 +400,5 @@ async def _tags(request: web.Request) -> web.StreamResponse:
 
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    experts = await face.library.discovering.who(WhoRequest(request.query.get("q", "")))
+    experts = await face.finding.discovering.who(WhoRequest(request.query.get("q", "")))
     return face.render(request, "who.html", experts=experts, near=await face.speakers())

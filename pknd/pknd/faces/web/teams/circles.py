@@ -23,7 +23,7 @@ from pknd.faces.web.news.home import needs_own_home, own_home, warnings_of
 from pknd.faces.web.news.inbox import is_read
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
-from pknd.library.news.people import own_departure
+from pknd.finding.news.people import own_departure
 from pknd.social.trust.audiences import audience_label, circles_called
 
 _RECENT, _QUESTIONS = 8, 5

@@ -1,0 +1,493 @@
+"""News and saved questions for the control API (SPEC, Search, News)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import groupby
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.news import (
+    LATE,
+    MOST_WATCHES,
+    WATCH_NAME_CHARS,
+    News,
+    NewsLine,
+    NewsReason,
+    Seen,
+    Watch,
+    Watches,
+    WatchMatch,
+    WatchRequest,
+)
+from pkn_protocol.control.referrals import Passing
+from pkn_protocol.control.sign_offs import ReadRequest, ToRead
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.finding.news.addressed import mentions
+from pknd.finding.news.events import as_it_is_now
+from pknd.finding.news.gatherer import Gatherer, Watcher
+from pknd.finding.news.mention_lines import line_in, line_in_page
+from pknd.finding.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
+from pknd.finding.news.questions import read_question
+from pknd.finding.news.remarks import NO_REMARK, told_remark
+from pknd.finding.news.unread_list import UnreadList
+from pknd.finding.news.watching import list_watched
+from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.versions.item_text import read_wording
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.news.unread import (
+    Unseen,
+    count_unseen,
+    has_news,
+    last_look,
+    mark_items_seen,
+    mark_seen,
+    seen_news,
+    unseen,
+)
+from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.places import is_blank_front
+from pknd.storage.store.records.remarks import current_remark
+from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.version_list import count_versions, distinct_versions
+from pknd.storage.store.settings import ENTRIES_COUNTED
+
+LineReader = Callable[[sqlite3.Connection, Unseen], NewsLine]
+
+_PATIENCE_SECONDS = 2.0
+"""Longest time that a request for news waits for newly stored records to be checked."""
+_SHORT_COMMENT_CHARS = 120
+_GATHER_SECONDS = 0.5
+"""Delay for reporting a burst of records as one update. A first sync with a peer arrives in batches."""
+
+
+class NewsFeed:
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        gatherer: Gatherer,
+        holders: Callable[[], Holders],
+        to_read: Callable[[], Awaitable[ToRead]] | None = None,
+        passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
+        result_names: Callable[[], Mapping[AuthorId, str]] = dict,
+    ) -> None:
+        self._passing = passing
+        self._to_read = to_read
+        self._env = env
+        self._gatherer = gatherer
+        self._people = people
+        self._holders = holders
+        self._names = result_names
+        self._unread = UnreadList()
+
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
+        """List the unread news, without marking them as read. With `seen`, list the read news instead.
+
+        With `bundled`, many similar entries share one line.
+        """
+        if seen:
+            return await self._history(limit, bundled, circle)
+        await self.caught_up()
+        return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
+
+    async def caught_up(self) -> None:
+        await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
+
+    def summary_reader(self) -> Callable[[sqlite3.Connection, Held], ItemSummary]:
+        return partial(summary_of, view=self._people.view, holders=self._holders())
+
+    async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
+        """List the items that the user is asked to read and sign. Each stays in the inbox until signed."""
+        found = () if self._to_read is None else (await self._to_read()).requests
+        name = None if circle is None else name_in(self._audience(circle) or "") or ""
+        return tuple(one for one in found if name in (None, one.circle))
+
+    async def personal(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
+        """List the unread entries of the inbox, the most personal first."""
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> list[NewsLine]:
+            unread = self._unread.read(db, self._env.now())
+            told, _ = unread.told(limit=None, bundled=bundled, personal=True)
+            return [
+                self._line(db, unread.by_seq[one.newest.seq], one.count, view, holders)
+                for one in told.lines[skip : skip + limit]
+            ]
+
+        return await self._env.store.read(work)
+
+    def inbox_entries(self, db: sqlite3.Connection) -> list[Unseen]:
+        """List the same entries singly, without the cost of describing them."""
+        unread = self._unread.read(db, self._env.now())
+        told, _ = unread.told(limit=None, bundled=False, personal=True)
+        return [unread.by_seq[line.newest.seq] for line in told.lines]
+
+    def line_reader(self) -> LineReader:
+        """Make a function that describes an entry within a read of the store."""
+        view, holders, files = self._people.view, self._holders(), self._env.store.files
+        return lambda db, entry: _line(db, files, entry, 1, view, holders)
+
+    async def unread(self, *, bundled: bool = True) -> int:
+        """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
+
+        def work(db: sqlite3.Connection) -> int:
+            sizes = self._unread.read(db, self._env.now()).sizes
+            return count_lines(sizes) if bundled else sizes.total()
+
+        return await self._env.store.read(work)
+
+    async def opened(self, item: str) -> bool:
+        """Mark the news about an item as seen; return whether there were any."""
+        cid, now = parse_cid(item), self._env.now()
+        if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
+            return False
+        try:
+            await self._env.store.write(lambda db: mark_items_seen(db, [cid], now=now))
+        except DiskFull as error:
+            # A full disk must not keep the user from reading. The entries stay unread.
+            log.failure("news.not_marked", error)
+            return False
+        return True
+
+    async def follow(
+        self, *, limit: int, bundled: bool, circle: str | None = None
+    ) -> AsyncGenerator[News, None]:
+        """Yield the current news, even if empty, and then an update whenever there is more."""
+        # It is also news that somebody joined by an invitation, or joined or left a circle.
+        something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
+        news = await self.news(limit=limit, bundled=bundled, circle=circle)
+        yield news
+        after = news.upto
+        people_after = _latest(news, 0)
+        asked = {(one.id, one.reminded) for one in news.to_read}
+        while True:
+            if not news.left:
+                await something.wait(gather=_GATHER_SECONDS)
+            news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
+            new = [one for one in await self.to_read(circle) if (one.id, one.reminded) not in asked]
+            asked.update((one.id, one.reminded) for one in new)
+            news = replace(news, to_read=tuple(new))
+            if news.lines or news.has_people or new:
+                after = news.upto if news.lines else after
+                people_after = _latest(news, people_after)
+                yield news
+
+    async def seen(self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None) -> Seen:
+        """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
+        now, audience = self._env.now(), self._audience(circle)
+        try:
+            shown = None if entries is None else list(map(parse_cid, entries))
+        except BadId as error:
+            raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
+
+        def work(db: sqlite3.Connection) -> Seen:
+            mark_seen(db, upto=upto, now=now, audience=audience, entries=shown)
+            return Seen(count_unseen(db, now=now), now)
+
+        return await self._env.store.write(work)
+
+    async def watches(self, *, with_pages: bool = True) -> Watches:
+        """List the saved questions, and the watched pages and folders."""
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> Watches:
+            new = Counter(self._unread.read(db, self._env.now()).watches)
+            return Watches(
+                tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)),
+                watched=list_watched(db, view, self._env.now()) if with_pages else (),
+            )
+
+        return await self._env.store.read(work)
+
+    async def save(self, name: str, request: WatchRequest) -> Watch:
+        """Save a question, and match it against every item that arrives from now on.
+
+        Raises:
+            DomainError: the query is invalid, the name is taken or invalid, or too many questions are saved.
+        """
+        view, now, clean = self._people.view, self._env.now(), _checked_name(name)
+
+        def work(db: sqlite3.Connection) -> Watch:
+            question = read_question(db, view, request, self._names(), now)
+            if find_watch(db, clean) is not None:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"there is already a saved question {clean!r}",
+                    Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean})),
+                )
+            if len(saved_watches(db)) >= MOST_WATCHES:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"you already have {MOST_WATCHES} saved questions, the maximum",
+                    Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
+                )
+            save_watch(db, replace(question, name=clean))
+            saved = find_watch(db, clean)
+            if saved is None:
+                raise RuntimeError("a question was saved and is not there")
+            return _watch(saved, view, 0)
+
+        return await self._env.store.write(work)
+
+    async def remove(self, name: str) -> Watch:
+        """Remove a saved question.
+
+        Raises:
+            DomainError: there is none of that name.
+        """
+        view, now = self._people.view, self._env.now()
+
+        def work(db: sqlite3.Connection) -> Watch:
+            found = find_watch(db, _one_line(name))
+            if found is None:
+                raise DomainError(
+                    ErrorCode.NO_SUCH_WATCH,
+                    f"there is no saved question {name!r}",
+                    NextStep(Step.LIST_WATCHES),
+                )
+            new = sum(found.name in one.piece.watches for one in unseen(db, now=now))
+            remove_watch(db, found.name)
+            return _watch(found, view, new)
+
+        return await self._env.store.write(work)
+
+    async def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
+        """Stream the new matches for a question.
+
+        Yield None once the watch is active, then each match. An int counts matches dropped for slow reading.
+
+        Raises:
+            DomainError: the query is invalid, or too many streams are open.
+        """
+        view, now = self._people.view, self._env.now()
+        watcher = Watcher(
+            await self._env.store.read(lambda db: read_question(db, view, request, self._names(), now))
+        )
+        await self._gatherer.add_watcher(watcher)
+        try:
+            yield None
+            while True:
+                yield await watcher.queue.get()
+                if watcher.missed and watcher.queue.empty():
+                    missed, watcher.missed = watcher.missed, 0
+                    yield missed
+        finally:
+            self._gatherer.remove_watcher(watcher)
+
+    def _line(
+        self, db: sqlite3.Connection, entry: Unseen, count: int, view: PeopleView, holders: Holders
+    ) -> NewsLine:
+        """Describe an unread entry, and for a question also who may answer it."""
+        line = _line(db, self._env.store.files, entry, count, view, holders)
+        held = get_row(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
+        return line if held is None else replace(line, passing=self._passing(db, held))
+
+    def _audience(self, circle: str | None) -> str | None:
+        return None if circle is None else find_audience(self._people.view, circle)
+
+    async def _history(self, limit: int, bundled: bool, circle: str | None) -> News:
+        view, holders, now = self._people.view, self._holders(), self._env.now()
+
+        def work(db: sqlite3.Connection) -> News:
+            found = seen_news(db, now=now, audience=self._audience(circle))
+            looks = groupby(found, key=lambda one: one.seen)
+            every = [line for _, together in looks for line in _grouped(list(together), bundled)]
+            lines = tuple(
+                _line(db, self._env.store.files, one, count, view, holders) for one, count in every[:limit]
+            )
+            return News(lines, len(found), len(every) - len(lines), 0, last_look(db))
+
+        return await self._env.store.read(work)
+
+    async def _told(
+        self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
+    ) -> News:
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> News:
+            unread = self._unread.read(db, self._env.now())
+            told, total = unread.told(
+                limit=limit,
+                bundled=bundled,
+                audience=self._audience(circle),
+                after=after,
+                counted=ENTRIES_COUNTED.get(db) or 0,
+            )
+            lines = [self._line(db, unread.by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
+            looked = last_look(db)
+            if circle is not None:
+                return News(tuple(lines), total, told.left, told.upto, looked)
+            since = max(looked or 0, people_after)
+            trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
+            members, refused = member_changes(db, view, after=since), refused_removals(db, view, after=since)
+            return News(
+                tuple(lines),
+                total,
+                told.left,
+                told.upto,
+                looked,
+                trusting,
+                joined,
+                members,
+                refused,
+                role_changes(db, view, after=since),
+            )
+
+        return await self._env.store.read(work)
+
+
+def _grouped(found: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
+    """Group news entries into display lines. Return each line's newest entry and its number of entries.
+
+    With `bundled`, many similar entries share a line, such as a bulk import by one person.
+    """
+    by_seq, above = {one.piece.seq: one for one in found}, BUNDLE_ABOVE if bundled else None
+    told = lines_of([one.piece for one in found], limit=len(found), bundle_above=above)
+    return [(by_seq[line.newest.seq], line.count) for line in told.lines]
+
+
+def _released_reason(piece: NewsPiece) -> NewsReason:
+    """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
+    if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
+        return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
+    return NewsReason(piece.reason.value)
+
+
+def _latest(news: News, before: int) -> int:
+    """Return the time of the latest news about people, such as a new member. `before` is the default."""
+    times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
+    times += [*(one.time for one in news.members), *(one.time for one in news.refused)]
+    times += [one.time for one in news.roles]
+    return max(times, default=before)
+
+
+def _line(
+    db: sqlite3.Connection, files: BlockFiles, one: Unseen, count: int, view: PeopleView, holders: Holders
+) -> NewsLine:
+    held = get_row(db, one.rowid)
+    if held is None:
+        raise LookupError("news of a record that is not here")
+    about, state = distinct_versions(db, held.record.item_id), state_of(db, held.record.item_id)
+    heads = [version for version in about if version.head and version.shown]
+    event, time = one.piece.event, held.record.time
+    reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
+    if one.since == 0:
+        reason = NewsReason.PUBLISHED
+    remark = NO_REMARK
+    mention_line = ""
+    if one.piece.remark:
+        remark = told_remark(db, said := current_remark(db, held), about, view)
+        # A short comment is shown whole.
+        if is_mention and remark.comment and len(remark.comment.text) > _SHORT_COMMENT_CHARS:
+            mention_line = line_in(view, said, remark.comment.text)
+        held = current_version(db, state.item) or heads[0]
+    elif event:
+        event, item = as_it_is_now(db, event, state)
+        held = held if event == LATE else current_version(db, item) or held
+    elif is_mention:
+        # Versions arrive in any order, and the later ones only repeat the mention.
+        writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
+        held = next((v for v in heads if v.record.author == writer.record.author), writer)
+        mention_line = line_in_page(db, files, view, [v for v in heads if mentions(v, view.me)])
+    line = NewsLine(
+        reason,
+        summary := summary_of(db, held, view, holders),
+        count,
+        one.piece.changed,
+        one.piece.watches if count == 1 or one.piece.reason is not Reason.MATCH else one.piece.watches[:1],
+        remark.comment if reason is NewsReason.COMMENT else None,
+        remark.shared,
+        remark.kind,
+        remark.value,
+        _wordings(db, files, state),
+        summary.feed if one.piece.reason is Reason.FEED else None,
+        mention=is_mention,
+        personal=one.piece.reason in PERSONAL,
+        seen=one.seen,
+        watched=one.is_watched,
+        since=_since(db, held, one.since),
+        mention_line=mention_line,
+        new_folder=reason is NewsReason.PUBLISHED
+        and not (event or one.piece.changed)
+        and is_blank_front(db, state.item),
+    )
+    if event:
+        who = one.piece.author
+        by = Contributor(did_key(who), *view.name(who), own=who == view.me)
+        return replace(line, event=event, by=by, event_time=time)
+    return replace(line, plain_quote=plain_markdown(line.quote).strip())
+
+
+def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None:
+    """Return the version number for a news entry's diff: `number`, capped at the last version but one.
+
+    Return None if there is no diff to show, as for binary files and very long texts.
+    """
+    if not number or not isinstance(item := held.record.body, Item):
+        return None
+    if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):
+        return None
+    # An erasure of versions lowers the numbers.
+    return min(number, count_versions(db, held.record.item_id) - 1) or None
+
+
+def _wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
+    """Count the conflicting versions that a reader must choose between, except those not yet received."""
+    wording = state.wording
+    text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
+    return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.beside)
+
+
+def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
+    return Watch(
+        name=saved.name,
+        query=saved.query,
+        tags=saved.tags,
+        author=None if saved.author is None else did_key(saved.author),
+        author_name=None if saved.author is None else view.name(saved.author)[0],
+        kind=saved.kind,
+        since=saved.since,
+        made=saved.made,
+        new=new,
+        circle=saved.audience and audience_label(view, saved.audience),
+        folder=saved.folder,
+        dated_from=saved.dated_from,
+        dated_until=saved.dated_until,
+        only_texts=saved.only_texts,
+    )
+
+
+def _one_line(name: str) -> str:
+    return " ".join(name.split())
+
+
+def _checked_name(name: str) -> str:
+    clean = _one_line(name)
+    if not clean or not clean.isprintable() or len(clean) > WATCH_NAME_CHARS or clean.startswith("-"):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"{name[:WATCH_NAME_CHARS]!r} cannot be the name of a saved question",
+            f"choose one line of 1 to {WATCH_NAME_CHARS} characters that does not begin with a hyphen",
+        )
+    return clean

@@ -1,0 +1,183 @@
+"""Introductions: one side of a passed-on question encloses the link to a team of two, and the other joins."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from dataclasses import replace
+from functools import partial
+from itertools import count
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.enclosures import IntroduceRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.remarks import CommentRequest, Remark
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
+from pknd.base.errors import DomainError
+from pknd.finding.referrals.enclosures import GATHER_SECONDS, Enclosures
+from pknd.finding.referrals.note_answers import Addressee, NoteAnswers
+from pknd.finding.referrals.records import own_name
+from pknd.library.references import find_record
+from pknd.library.remarks.service import Enclosed, Remarks
+from pknd.network.wiring import NetworkWing
+from pknd.social.circles.team_membership import question
+from pknd.social.trust.audiences import audience_label
+from pknd.social.wiring import SocialWing
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.settings import ACCEPTED_OFFER, OFFERED_TEAM, TEAM_OF_TWO
+from pknd.storage.store.social.invitations import note_team_of_two, saved_invitations
+from pknd.storage.store.social.teams import known_circle
+
+_LOOK_SECONDS = 3600.0
+_NAME_BYTES = (CIRCLE_NAME_BYTES - len(" and  999")) // 2
+_TERMS = (
+    "{0} gets your key and address, and shares a team of two with you. You can then write to each other."
+    " As a colleague, {0} sees when you are online,"
+    " and finds your public notes and those of your friends, with their names."
+    " {0} gets neither your searches nor what you write for trusted people."
+    " The invitation passes through {1}, and you have only their word for who {0} is."
+)
+
+
+class Introductions:
+    def __init__(
+        self,
+        env: Environment,
+        social: SocialWing,
+        network: NetworkWing,
+        remarks: Remarks,
+        answers: NoteAnswers,
+        enclosures: Enclosures,
+    ) -> None:
+        self._env, self._social, self._network = env, social, network
+        self._remarks, self._answers, self._enclosures = remarks, answers, enclosures
+        self._offering = asyncio.Lock()
+
+    async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
+        """Accept the offer `ref`, or make one below a passed-on question, answer or reply."""
+        record = (await self._env.store.read(partial(find_record, typed=ref))).record
+        body, view = record.body, self._social.people.view
+        if (
+            isinstance(body, Comment)
+            and body.introduces
+            and body.encloses
+            and body.speaker
+            and record.author != view.me
+        ):
+            return await self._accept(ref, record, body.speaker, body.encloses, request)
+        to = await self._env.store.read(partial(self._answers.addressee, ref=ref))
+        if to.other is None:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                "this question did not come through a friend",
+                "write to its asker directly",
+            )
+        if not request.yes:
+            terms = _TERMS.format(to.name, view.name(to.person)[0])
+            raise question(f"{terms} Your name and words go to {to.comment_readers}.", "nothing was sent")
+        try:
+            async with self._offering:
+                return await self._offer(ref, to, request.text or "Shall we connect?")
+        finally:
+            await self._end_unused()
+
+    async def team_names(self) -> set[str]:
+        """Name the teams that introductions have made."""
+        teams, view = await self._env.store.read(TEAM_OF_TWO.members), self._social.people.view
+        return {audience_label(view, team) for team in teams if team in view.circles}
+
+    async def _offer(self, ref: str, to: Addressee, words: str) -> Remark:
+        view, store = self._social.people.view, self._env.store
+        me = own_name(view, view.me)
+        pair = " and ".join(map(_first_name, (me, to.name)))
+        taken = {circle.name.casefold() for circle in view.circles.values()}
+
+        def begin(db: sqlite3.Connection) -> str:
+            names = (f"{pair} {number}" if number > 1 else pair for number in count(1))
+            name = next(
+                name
+                for name in names
+                if name.casefold() not in taken and not known_circle(db, named_circle(view.me, name))
+            )
+            note_team_of_two(db, named_circle(view.me, name))
+            OFFERED_TEAM.of(named_circle(view.me, name)).put(db, b"")
+            return name
+
+        name = await store.write(begin)
+        await self._social.circles.new(name, CircleRequest())
+        link = await self._network.invitations.invite(InviteRequest(circle=name))
+        text = (
+            f"# Connect with {me}\n\nAccept it at the comment that brought this note."
+            f" It works for seven days. With a pkn before 0.7:\n\n    pkn join {link.invitation}"
+        )
+        enclosed = Enclosed(await self._enclosures.sign(text, {}, to.person), introduces=True)
+        await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
+        written = await self._answers.write(ref, to, words, enclosed)
+        notice = f'{to.name} can join your team "{name}" for seven days, unless you delete this comment'
+        return replace(written, warnings=(*written.warnings, notice))
+
+    async def _accept(
+        self, ref: str, offer: Record, name: str, note: Cid, request: IntroduceRequest
+    ) -> Remark:
+        text = await self._enclosures.received_text(note, offer.author)
+        if text is None:
+            raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")
+        if (link := self._network.joins.check(text)).kind is not Kind.CIRCLE:
+            problem = f"this invitation would make you trust {name}, so it is no introduction"
+            raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
+        if not request.yes:
+            terms = _TERMS.format(name, self._social.people.view.name(offer.author)[0])
+            raise question(
+                f"{terms} The question's readers see your name and that you accepted.", "nothing was sent"
+            )
+        await self._env.store.write(partial(ACCEPTED_OFFER.of(link.pin).put, value=True))
+        joining = await self._network.joins.join(JoinRequest(text))
+        written = await self._remarks.comment(ref, CommentRequest(request.text or "Accepted.", onward=True))
+        if joining.circle is None:
+            notice = f"{name}'s computer was not reached yet; pkn keeps trying until the offer expires"
+        else:
+            notice = f'you and {name} now share the team "{joining.circle.name}"'
+        return replace(written, warnings=(*written.warnings, notice))
+
+    async def run(self) -> None:
+        """Keep deleting the teams of offers that expired or were withdrawn."""
+        changed = self._env.store.changes.wakeup(Topic.REMOVALS)
+        while True:
+            await self._env.store.pause.wait()
+            await self._end_unused()
+            await changed.wait(_LOOK_SECONDS, gather=GATHER_SECONDS)
+
+    async def _end_unused(self) -> None:
+        store = self._env.store
+        async with self._offering:
+            for team, links in (await store.read(self._ended)).items():
+                for number in links:
+                    await self._network.invitations.remove(number)
+                # Read after the link's end, since a guest may just have come.
+                circle, view = (
+                    await store.read(partial(known_circle, circle=team)),
+                    self._social.people.view,
+                )
+                if circle and team in view.circles and circle.people | circle.former == {view.me}:
+                    await self._social.circles.delete(audience_label(view, team))
+                await store.write(OFFERED_TEAM.of(team).remove)
+
+    def _ended(self, db: sqlite3.Connection) -> dict[str, list[int]]:
+        """Map the team of each offer that has ended to the number of its link, if that is left."""
+        ended = {}
+        for team, note in OFFERED_TEAM.members(db).items():
+            links = [saved for saved in saved_invitations(db, own=True) if saved.circle == team][:1]
+            if not (links and links[0].content.expires > self._env.now() and get(db, Cid(note))):
+                ended[team] = [saved.number for saved in links]
+        return ended
+
+
+def _first_name(name: str) -> str:
+    first = member_name(name).partition(" ")[0].lstrip("-")
+    return first.encode()[:_NAME_BYTES].decode(errors="ignore") or "friend"

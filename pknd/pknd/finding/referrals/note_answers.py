@@ -1,0 +1,202 @@
+"""Answers with a copy of one of the user's notes: the preview, and the write of exactly that."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Mapping
+from functools import partial
+
+from pkn_protocol.amounts import size
+from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import TextState
+from pkn_protocol.control.remarks import CommentRequest, Remark
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
+from pkn_protocol.records.referrals import MOST_ANSWERS, MOST_PICTURES, PICTURE_BYTES
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.finding.referrals.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
+from pknd.finding.referrals.records import own_name
+from pknd.finding.referrals.snapshots import is_embedded, local_links, relinked, snapshot
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
+from pknd.library.contents.payloads import keeps_place
+from pknd.library.items import Items
+from pknd.library.links.mentions import without_petnames
+from pknd.library.links.targets import named_item
+from pknd.library.remarks.onward import OtherSide, onward_comments, other_side
+from pknd.library.remarks.service import Enclosed, Remarks, check_secret
+from pknd.library.versions.authorship import is_own_work
+from pknd.social.trust.audiences import readers_in_words
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import current_version, state_of
+
+
+@value_class
+class Addressee:
+    """The way of an enclosure. It is sealed for `person`: the go-between, if there is an `other` side."""
+
+    about: str
+    question: str
+    person: AuthorId
+    name: str
+    other: OtherSide | None
+    comment_readers: str
+
+
+class NoteAnswers:
+    def __init__(
+        self, env: Environment, people: CurrentView, items: Items, remarks: Remarks, enclosures: Enclosures
+    ) -> None:
+        self._store, self._people, self._items = env.store, people, items
+        self._remarks, self._enclosures = remarks, enclosures
+
+    async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
+        """Show what would go, and to whom. It writes nothing."""
+        to = await self._store.read(partial(self.addressee, ref=ref))
+        if (request.note is None) == (request.text is None):
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "a preview is of a note or of a text", "give one of them"
+            )
+        text, targets = (
+            await self._note(request.note, request.section) if request.note else (request.text or "", {})
+        )
+        if request.text and request.section:
+            text = await asyncio.to_thread(snapshot, text, MARKDOWN, "", request.section)
+        text, pictures, left_out = await self._cleaned(text, targets)
+        shown = (
+            EnclosedPicture(
+                cid_text(file.id), cid_text(file.item_id), body_of(file).title, picture_size(file) or 0
+            )
+            for file in (held.record for held in pictures.values())
+        )
+        readers = (*([to.name] if to.other else []), self._people.view.name(to.person)[0])
+        return EnclosurePreview(
+            to.about, to.question, text, readers, to.comment_readers, tuple(shown), left_out
+        )
+
+    async def send(self, ref: str, request: EncloseRequest) -> Remark:
+        """Write a comment with the text of a preview as its enclosure."""
+        to = await self._store.read(partial(self.addressee, ref=ref))
+        text, pictures, _ = await self._cleaned(request.enclosure, {})
+        if text != request.enclosure:
+            problem = "the text or its pictures differ from the preview, so nothing was sent"
+            raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
+        await asyncio.to_thread(check_secret, text, PUBLIC)
+        made = await self._enclosures.sign(text, pictures, to.person)
+        return await self.write(ref, to, request.text, Enclosed(made))
+
+    async def write(self, ref: str, to: Addressee, words: str, enclosed: Enclosed) -> Remark:
+        name = "".join(char for char in to.name if char not in "[]\\`<%@")
+        thing = "An invitation" if enclosed.introduces else "A note"
+        link = f"[{thing} for {name}](pkn:{cid_text(enclosed.note)})"
+        request = CommentRequest(f"{words.strip()}\n\n{link}", onward=to.other is not None)
+        return await self._remarks.comment(ref, request, enclosed)
+
+    def addressee(self, db: sqlite3.Connection, ref: str) -> Addressee:
+        """Find who gets an enclosure that answers a question or one of its comments. Raises DomainError."""
+        view = self._people.view
+        state, held, about = self._remarks.subject(db, ref, CommentRequest("", answer=True))
+        other = other_side(db, view.me, held.record, about)
+        person = other.go_between if other else state.owner or held.record.author
+        friend, problem = view.name(person)[0], None
+        if person == view.me:
+            problem = "a note goes to the person who asks, or to the writer of a passed-on answer"
+        elif other and not other.relays:
+            problem = f"{friend}'s pkn passes no note or invitation of yours on to {other.name}"
+        elif other and len(onward_comments(db, state.item, view.me)) >= MOST_ANSWERS:
+            problem = f"{friend} has passed on {MOST_ANSWERS} comments of yours, the maximum"
+        elif person not in view.neighbours:
+            problem = f"{friend} is no friend or colleague of yours, so a note might never arrive"
+        if problem:
+            raise DomainError(ErrorCode.CONFLICT, problem, "answer in words")
+        readers = [other.readers] if other and other.readers else []
+        if state.circle or not state.audience or state.owner == view.me:
+            readers.append(
+                ("the team " if state.circle else "") + readers_in_words(view, state.audience or PUBLIC)
+            )
+        name = other.name if other else own_name(view, person)
+        return Addressee(
+            cid_text(about),
+            cid_text(state.item),
+            person,
+            name,
+            other,
+            ", and ".join(readers) or "the question's readers",
+        )
+
+    async def _note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
+        """Return the text of one of the user's notes, and the items that its links lead to."""
+        note = await self._items.show(ref, fetch=False, timeout_s=0)
+        if not await self._store.read(lambda db: is_own_work(db, parse_cid(note.item), self._people.view.me)):
+            problem = f"{note.title!r} belongs to a team, or has another person's words"
+            raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
+        if not note.have_payload:
+            note = await self._items.show(ref, fetch=True, timeout_s=FETCH_SECONDS)
+        text = note.document_text or "\n\n".join(filter(None, (note.text, note.url)))
+        if not text.strip() or note.text_state is TextState.UNREACHABLE:
+            raise DomainError(
+                ErrorCode.NO_PAYLOAD, f"this computer has no text of {note.title!r}", "choose another note"
+            )
+        media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
+        return await asyncio.to_thread(snapshot, text, media_type, note.title, section), note.targets
+
+    async def _cleaned(
+        self, text: str, targets: Mapping[str, str]
+    ) -> tuple[str, dict[str, Held], tuple[str, ...]]:
+        """Return the text as it goes, its pictures by their links, and a sentence for each that stays."""
+        view = self._people.view
+        if not text.strip():
+            raise DomainError(ErrorCode.BAD_REQUEST, "the note is empty", "leave in it what you want to send")
+        if len(text.encode(errors="replace")) > TEXT_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_LARGE, f"the note is longer than {size(TEXT_BYTES)}", "send one section"
+            )
+        text = await asyncio.to_thread(
+            lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
+        )
+        links = await asyncio.to_thread(
+            lambda: [(link.target, is_embedded(text, link)) for link in local_links(text)]
+        )
+        ids, pictures, left_out = dict[str, str](), dict[str, Held](), list[str]()
+        for link, is_shown in dict.fromkeys(links):
+            cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
+            held = await self._store.read(partial(_current, cid=cid)) if cid else None
+            name = body_of(held.record).title if held else link.strip("[]")
+            if held is None or not is_shown or not picture_size(held.record):
+                left_out.append(f'"{name}" stays here, and the link to it is left out')
+            elif reason := await self._obstacle(held, pictures):
+                left_out.append(f'the picture "{name}" stays here: {reason}')
+            else:
+                ids[link] = cid_text(held.record.id)
+                pictures[f"pkn:{ids[link]}"] = held
+        text = await asyncio.to_thread(relinked, text, ids)
+        return text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(left_out))
+
+    async def _obstacle(self, picture: Held, others: Mapping[str, Held]) -> str | None:
+        """Say why a picture cannot go with the others."""
+        if not await self._store.read(
+            lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
+        ):
+            return "it belongs to a team or another person"
+        sizes = {held.rowid: picture_size(held.record) or 0 for held in (picture, *others.values())}
+        if len(sizes) > MOST_PICTURES or sum(sizes.values()) > PICTURE_BYTES:
+            return f"at most {MOST_PICTURES} pictures go along, with {size(PICTURE_BYTES)} together"
+        try:
+            media_type, data = await self._enclosures.content(picture)
+        except DomainError as error:
+            return error.message
+        has_place = await asyncio.to_thread(keeps_place, Captured(ItemKind.FILE, "", media_type, data=data))
+        return "it tells where it was taken, and pkn cannot remove that" if has_place else None
+
+
+def _current(db: sqlite3.Connection, cid: Cid) -> Held | None:
+    named = get(db, cid)
+    item = present_id(db, named.record.item_id if named else cid)
+    return None if state_of(db, item).is_trashed else current_version(db, item)

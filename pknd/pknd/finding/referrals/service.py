@@ -1,0 +1,166 @@
+"""Passes a question on to a friend, a colleague or a team (SPEC, Records, Referrals)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Iterable
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.referrals import MatchingNote, Passing
+from pkn_protocol.control.remarks import Remark, ShareRequest
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.model import Record, Referral
+from pkn_protocol.records.referrals import (
+    MOST_RECIPIENTS,
+    may_pass_on,
+    readers_of,
+    referral_in,
+)
+from pkn_protocol.records.rosters import name_in
+from pknd.base.errors import DomainError
+from pknd.finding.referrals.records import own_name, own_referrals
+from pknd.finding.search.discovering import Discovering
+from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.contents.reader import ContentReader
+from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.references import find_with_state
+from pknd.library.remarks.service import Remarks, check_secret, checked_text
+from pknd.library.versions.history import named
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.states import owner_of
+
+_SUGGESTED, _MOST_NOTES = 2, 3
+_FETCH_SECONDS = 5.0
+
+
+class Referrals:
+    """The go-between's part. The asker's and the expert's consents are fields of their own records."""
+
+    def __init__(
+        self,
+        env: Environment,
+        publisher: Publisher,
+        remarks: Remarks,
+        contents: ContentReader,
+        discovering: Discovering,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._remarks = remarks
+        self._contents = contents
+        self._discovering = discovering
+
+    def passing(self, db: sqlite3.Connection, held: Held) -> Passing | None:
+        """Describe where a question came from, or where it may go."""
+        view, record = self._publisher.people, held.record
+        if record.kind != "question" or not held.head:
+            return None
+        owner, relays = owner_of(db, record.item_id), body_of(record).relays
+
+        def answering(*, own: bool) -> list[Record]:
+            return [] if owner == view.me else self._discovering.answering(db, held, own=own)
+
+        def people(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
+            return tuple(Contributor(*named(view, key), own=False) for key in keys if key)
+
+        notes, takes_notes = (
+            _matches(answering(own=True)[:_MOST_NOTES]),
+            owner != view.me and owner in view.neighbours,
+        )
+        if (referral := referral_in(record)) is not None:
+            return Passing(
+                asker=referral.asker,
+                readers=referral.readers,
+                notes=notes,
+                takes_notes=takes_notes and relays,
+            )
+        passed, best = self._passed(db, record.item_id), dict[AuthorId, Record]()
+        for note in answering(own=False):
+            if len(best) < _SUGGESTED and not any(
+                note.author in view.readers(audience) for audience in passed
+            ):
+                best.setdefault(note.author, note)
+        return Passing(
+            may_pass_on(record, owner),
+            people(best),
+            people(map(only_member, passed)),
+            because=_matches(best.values()),
+            notes=notes,
+            takes_notes=takes_notes,
+            to_teams=relays,
+            passed_to_teams=tuple(audience_label(view, audience) for audience in passed if name_in(audience)),
+        )
+
+    async def share(self, ref: str, request: ShareRequest) -> Remark:
+        """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
+        store, view = self._env.store, self._publisher.people
+        held, state = await store.read(lambda db: find_with_state(db, ref))
+        record, owner = held.record, state.owner
+        is_asked = record.kind == "question" and owner != view.me
+        if not (request.onward or (is_asked and record.audience)):
+            return await self._remarks.share(ref, request)
+        if not is_asked or not held.head:
+            raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
+        if not may_pass_on(record, owner):
+            message = "the person who asks has not allowed you to pass this question on"
+            raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
+        audience = find_audience(view, request.audience)
+        person, is_team = only_member(audience), audience in view.circles and audience != record.audience
+        if not (is_team or (person and person != owner and view.steps.get(person) == 1)):
+            message = f"a question cannot be passed on to {request.audience!r}"
+            raise DomainError(ErrorCode.CONFLICT, message, "name one other friend, colleague or team")
+        if is_team and not body_of(record).relays:
+            message = "the person who asks has not allowed passing this question on to a team"
+            raise DomainError(ErrorCode.CONFLICT, message, "name one of its members")
+        passed = await store.read(lambda db: self._passed(db, record.item_id))
+        if audience in passed:
+            return self._remarks.told(passed[audience], held, unchanged=True)
+        if len(passed) >= MOST_RECIPIENTS:
+            message = f"you have passed it on {MOST_RECIPIENTS} times, the maximum"
+            raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
+        if body_of(record).payload is not None:
+            await self._contents.need(held, _FETCH_SECONDS)
+        draft = await asyncio.to_thread(self._draft, held, audience, request.note)
+        [made] = await self._publisher.publish([replace(draft, premises=(same_heads(state),))])
+        return self._remarks.told(made.record, held)
+
+    def _draft(self, held: Held, audience: str, note: str) -> UnsignedVersion:
+        store, record, item = self._env.store, held.record, body_of(held.record)
+        note = note and checked_text(without_petnames(self._publisher.people, note), "note")
+        check_secret(note, audience)
+        words = store.read_now(lambda db: read_text(db, store.files, held, most=SHOWN_TEXT_BYTES))
+        quoted = "".join(f"> {line}\n" for line in (words or item.title).splitlines())
+        asker = own_name(self._publisher.people, record.author)
+        captured = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
+        return UnsignedVersion(
+            replace(captured, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
+            audience,
+            is_by_others=True,
+        ).stating(
+            links=(record.item_id,),
+            derived_from=record.id,
+            referral=Referral(asker, readers_of(record.audience)),
+            relays=True,
+        )
+
+    def _passed(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
+        """Map each audience to the user's referral of a question."""
+        referrals = own_referrals(db, self._env.keys.author)
+        return {referral.audience or "": referral for referral, item in referrals if item == question}
+
+
+def _matches(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:
+    return tuple(
+        MatchingNote(cid_text(note.item_id), body_of(note).title, did_key(note.author)) for note in notes
+    )

@@ -1,0 +1,1 @@
+"""Matching and ranking on this computer. `matcher.py` is the entry point."""

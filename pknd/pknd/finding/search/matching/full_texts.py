@@ -1,0 +1,75 @@
+"""Rescoring of the best matches by their full texts, if stored locally (SPEC, Search, The text score).
+
+A sketch gives only a rough count of a word, such as "three or four" or "five or more". The text gives the
+exact count, which decides the order of the top results.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.documents import full_text_scores, text_vector
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.term_vector import TermVector
+from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.texts import TextOf
+from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.term_vectors import vector_of
+from pknd.storage.store.records.lookup import Held
+
+MOST_READ = 20
+"""Number of top matches to rescore. On two test collections, 40 and 100 gave the same top ten."""
+MOST_TEXT_BYTES = 64 * 1024
+"""Size of the largest text that is rescored. Reading it takes a few milliseconds."""
+MOST_BYTES = 512 * 1024
+"""Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
+
+
+def scored_by_texts(
+    db: sqlite3.Connection,
+    hits: Sequence[LocalHit],
+    query: Query,
+    statistics: Statistics,
+    *,
+    text_of: TextOf,
+    doubted: Collection[AuthorId] = (),
+    index: IndexReader | None = None,
+) -> list[LocalHit]:
+    """Rescore the top `hits` by their full texts instead of their summaries. `hits` must be best first.
+
+    `doubted` are authors caught publishing a false sketch. Their items are not rescored.
+    """
+    left, vectors = MOST_BYTES, dict[int, TermVector]()
+    for place, hit in enumerate(hits[:MOST_READ]):
+        record, item = hit.held.record, body_of(hit.held.record)
+        # The note of a bookmark is only a part of what it is found by.
+        size = (
+            0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
+        )
+        if 0 < size <= min(left, MOST_TEXT_BYTES) and (vector := vector_here(db, hit.held, item, text_of)):
+            left -= size
+            vectors[place] = vector
+    found = list(hits)
+    names = (index or IndexReader(db)).names(query.stems, [hits[place].held.rowid for place in vectors])
+    texts = [(vector, names[hits[place].held.rowid]) for place, vector in vectors.items()]
+    for place, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
+        found[place] = hits[place].with_score(score)
+    return found
+
+
+def vector_here(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
+    """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
+    if item.payload is None or not is_text(item.payload):
+        return None
+    vector = vector_of(db, held)
+    if vector is None and (text := text_of(db, held)) is not None:
+        return text_vector(item, text, markup_reader(item.payload.type))
+    return vector

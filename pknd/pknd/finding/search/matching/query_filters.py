@@ -1,0 +1,178 @@
+"""Filters of a query: read from options and from words such as `tag:physics`, and applied to peers' answers.
+
+The store applies the same filters in SQL (`store.records.lookup.filter_clauses`) to the records it holds.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime, timedelta
+from unicodedata import category
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.moments import moment_of
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.filters import TypedFilters, split_filters
+from pkn_protocol.search.query import BadQuery, EmptyQuery
+from pknd.base.errors import DomainError
+from pknd.finding.search.matching.matcher import Matcher
+from pknd.finding.search.matching.understanding import Understood
+from pknd.finding.search.presenting.hints import typed_filters
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.periods import checked_period
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.references import find_author
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.retract import retraction_against, retraction_of
+
+
+def interpret_request(
+    matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
+) -> tuple[Understood, Filter]:
+    """Read the words and the filters of the user's query. Raises DomainError."""
+    typed = TypedFilters()
+    try:
+        words, typed = split_filters(request.query)
+        wanted = wanted_by(matcher.db, view, request, typed, now, names)
+        return matcher.interpret(words, wanted, request.limit, as_typed=request.as_typed), wanted
+    except BadQuery as error:
+        if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
+            message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
+            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
+        raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+
+
+def wanted_by(
+    db: sqlite3.Connection,
+    view: PeopleView,
+    request: QueryRequest,
+    typed: TypedFilters,
+    now: int,
+    names: Mapping[AuthorId, str],
+) -> Filter:
+    """Combine a request's filter options with the filters `typed` in its query. `now` is in ms.
+
+    `names` are those of the authors of recent results.
+
+    Raises:
+        DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
+    """
+    for typed_text in (request.author, typed.author, *request.tags, *typed.tags):
+        if typed_text is not None and not _can_be_stored(typed_text):
+            raise DomainError(
+                ErrorCode.BAD_QUERY,
+                f"{typed_text[:80]!r} is neither a name nor a tag",
+                "leave that filter out, or write it as in tag:physics",
+            )
+    authors = {
+        find_author(db, view, name, names) for name in (request.author, typed.author) if name is not None
+    }
+    kinds = {str(one) for one in (request.kind, typed.kind) if one is not None}
+    times = [one for one in (request.since, _moment(typed.since, now)) if one is not None]
+    if len(authors) > 1 or len(kinds) > 1:
+        raise DomainError(
+            ErrorCode.BAD_QUERY, "a result has only one author and one kind", "leave out all but one"
+        )
+    if kinds - set(Kind):
+        raise DomainError(
+            ErrorCode.BAD_QUERY, f"there is no kind {min(kinds)!r}", f"kinds are {', '.join(Kind)}"
+        )
+    audience = None if request.circle is None else find_audience(view, request.circle)
+    return Filter(
+        clean_tags((*request.tags, *typed.tags)),
+        next(iter(authors), None),
+        next(iter(kinds), None),
+        max(times, default=None),
+        audience,
+        now,
+        dated_from=checked_period(request.dated_from, now),
+        dated_until=checked_period(request.dated_until, now),
+        folder=None if request.folder is None else checked_folder(request.folder).rstrip("/"),
+        sections=tuple(one.id for one in view.sections_of(audience)) if audience and request.sections else (),
+    )
+
+
+def admits(wanted: Filter, record: Record) -> bool:
+    """Tell whether a record passes a query's filters, such as author or tag. It need not be stored."""
+    item = record.body
+    if not isinstance(item, Item) or not record.understood:
+        return False
+    tags = {tag.casefold() for tag in item.tags}
+    return (
+        (wanted.author is None or record.author == wanted.author)
+        and (wanted.audience is None or (record.audience or PUBLIC) in (wanted.audience, *wanted.sections))
+        and (wanted.folder is None or f"{item.path or ''}/".startswith(wanted.folder + "/"))
+        and (wanted.kind is None or record.kind == wanted.kind)
+        and (wanted.since is None or record.time >= wanted.since)
+        and (wanted.dated_from is None or _own_day(record) >= wanted.dated_from)
+        and (wanted.dated_until is None or _own_day(record)[: len(wanted.dated_until)] <= wanted.dated_until)
+        and record.time <= wanted.now + MOST_AHEAD_MS
+        and (record.expires is None or record.expires > wanted.now)
+        and all(
+            any(have == t or have.startswith(t + "/") for have in tags)
+            for t in map(str.casefold, wanted.tags)
+        )
+    )
+
+
+def _own_day(record: Record) -> str:
+    time = record.time if record.dated is None else record.dated
+    try:
+        moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time)
+        return (moment.astimezone() if time % 86_400_000 else moment).date().isoformat()
+    except (OverflowError, OSError, ValueError):
+        return "0000" if time < 0 else "9999"
+
+
+def taken_back(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
+    """Return the ids of the unstored `records` that are locally known to be retracted or replaced.
+
+    A peer that answers with such a record is out of date or dishonest.
+    """
+    return {
+        record.id
+        for record in records
+        if retraction_of(db, record.id) is not None
+        or retraction_against(db, record.item_id, record.author) is not None
+        or _is_replaced(db, record)
+    }
+
+
+def _can_be_stored(text: str) -> bool:
+    """Tell whether the value of a filter is text: no control characters, no halves of a surrogate pair."""
+    return all(category(char) not in ("Cc", "Cs") for char in text)
+
+
+def _moment(text: str | None, now: int) -> int | None:
+    if text is None:
+        return None
+    try:
+        return moment_of(text, datetime.fromtimestamp(now / 1000).astimezone())
+    except ValueError as error:
+        raise DomainError(ErrorCode.BAD_QUERY, f"since: {error}") from error
+
+
+def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a newer stored version replaces `record`.
+
+    The newer version must be by the same author or, for a page, by anyone whom the user knows. A version
+    lists only the nearest versions before it, so the same author's timestamps are compared as well.
+    """
+    row = db.execute(
+        "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"
+        " WHERE replaced.old = ?1 AND record.shown AND (record.author = ?2 OR ?3 = 'page'"
+        " AND record.kind = 'page' AND record.author IN (SELECT author FROM near))"
+        " UNION ALL SELECT 1 FROM record WHERE item = ?4 AND author = ?2 AND head AND shown"
+        " AND (time, id) > (?5, ?1) LIMIT 1",
+        (record.id, record.author, record.kind, record.item_id, record.time),
+    ).fetchone()
+    return row is not None

@@ -1,0 +1,153 @@
+"""Matches of a query as it was typed: whole titles, words in their order, and pasted commands.
+
+Stems cannot find all of these, since they lack stop words and order (SPEC, Search, The typed order).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.search.names import naming_terms, title_key, title_word_key
+from pkn_protocol.search.phrases import folded
+from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.asked import plain_words
+from pkn_protocol.text.forms import TOLD_APART
+from pkn_protocol.text.languages import primary
+from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
+from pknd.finding.search.matching.exact_places import occurs, sought_as_typed
+from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.texts import TextOf
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.term_vectors import passages_of, with_hashes, without_hashes
+from pknd.storage.store.records.lookup import Held
+
+_IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
+"""Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
+_MOST_EXAMINED = 64
+"""The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
+_LEAST_SCORE = 1e-6
+
+
+class TypedOrder:
+    def __init__(self, query: Query, statistics: Statistics) -> None:
+        self._query, self._statistics = query, statistics
+        self._sought = sought_as_typed(query)
+        self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
+        self._is_common = all(map(stop_languages, query.words))
+        self._has_dashes = bool(query.excluded) or " -" in f" {query.text}"
+        self._has_order = len(self._sought.hashes) > HASH_BYTES or self._has_dashes
+        self._is_phrase = query.phrases == (query.words,)
+        self._hashes_suffice = not self._has_dashes and all(
+            word.isalnum() and word not in TOLD_APART for word in query.words
+        )
+
+    def lead(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> float:
+        """Return what an item adds to its text score for having the query as typed."""
+        item, sought = body_of(held.record), self._sought
+        if not sought.hashes:
+            return 0.0
+        if sought.hashes in word_hashes(item.title) and sought.is_in(item.title):
+            if folded(plain_words(item.title)) == folded(sought.words):
+                return _WHOLE_TITLE * self._weight
+            if self._has_order or self._is_common:
+                return _IN_TITLE * self._weight
+        if self._is_phrase or not self._has_order:
+            return 0.0
+        if self._hashes_suffice:
+            passages = passages_of(db, held)
+            is_found = sought.hashes in (passages.words if passages else word_hashes(item.excerpt))
+        else:
+            is_found = bool(occurs(db, held, sought, text_of))
+        return _IN_TEXT * self._weight * is_found
+
+    def applied(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        hits: Sequence[LocalHit],
+        text_of: TextOf,
+        ranked: Callable[..., list[LocalHit]],
+    ) -> list[LocalHit]:
+        """Give the hits their leads, and add the items that only their lead brings up.
+
+        `ranked` ranks the `scored` documents for a query.
+        """
+        query = self._query
+        hits = [*hits, *self._by_phrases(db, index, hits, ranked)]
+        if not self._sought.hashes:
+            return hits
+        known = {hit.held.rowid for hit in hits}
+        kinds = [*self._by_title(index), self._in_order(db, index, known)]
+        likely = set[int]().union(*kinds)
+        found = [
+            _with_lead(hit, self.lead(db, hit.held, text_of)) if hit.held.rowid in likely else hit
+            for hit in hits
+        ]
+        # An item that has the dashes too is not excluded by them.
+        pasted = replace(query, excluded=()) if query.excluded else query
+        for candidates in kinds:
+            if docs := candidates - known:
+                known |= docs
+                more = ranked(pasted, scored=self._scored(db, index, pasted, docs))
+                found += [_with_lead(hit, lead) for hit in more if (lead := self.lead(db, hit.held, text_of))]
+        return found
+
+    def _by_title(self, index: IndexReader) -> Iterator[set[int]]:
+        yield set(index.named(title_key(self._query.text)))
+        if self._is_common:
+            yield set.intersection(
+                *(set(index.named(title_word_key(word))) for word in set(self._query.words))
+            )
+
+    def _in_order(self, db: sqlite3.Connection, index: IndexReader, known: set[int]) -> set[int]:
+        """Pick the documents that may have the words in a row, among the `known` ones and beyond."""
+        query, hashes = self._query, self._sought.hashes
+        if self._is_phrase or not self._has_order:
+            return known if self._has_order else set()
+        terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
+        if not terms:
+            return known.union(index.newest_with_hashes(hashes, ["", *index.languages()]))
+        docs = index.with_all(terms)
+        if found := known.intersection(docs):
+            found -= without_hashes(db, [*found], [hashes])
+        # Two words are seldom a quotation, and many texts have both.
+        if self._has_dashes or not (found or len(query.words) == 2):
+            others = [doc for doc in docs[0 if self._has_dashes else -_MOST_EXAMINED :] if doc not in known]
+            found.update(with_hashes(db, others, hashes) if others else ())
+        return found
+
+    def _by_phrases(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        hits: Sequence[LocalHit],
+        ranked: Callable[..., list[LocalHit]],
+    ) -> list[LocalHit]:
+        """Find phrases without stems: those of stop words, and those whose accents decide their stems."""
+        query = self._query
+        if not (hashes := max(map(phrase_hashes, query.phrases), key=len, default=b"")):
+            return []
+        if all(stop_languages(term.word) for term in query.terms):
+            langs = ["", *index.languages()]
+        else:
+            # German stems have no accents. Only its stop words do.
+            accented = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
+            langs = [lang for lang in index.languages() if primary(lang) in accented]
+        docs = set(index.newest_with_hashes(hashes, langs) if langs else ())
+        docs -= {hit.held.rowid for hit in hits}
+        return ranked(query, scored=self._scored(db, index, query, docs)) if docs else []
+
+    def _scored(
+        self, db: sqlite3.Connection, index: IndexReader, query: Query, docs: set[int]
+    ) -> list[tuple[int, float]]:
+        scores = Matches(db, query, self._statistics, index).scores_of(docs)
+        return [(doc, max(score, _LEAST_SCORE)) for doc, score in scores.items()]
+
+
+def _with_lead(hit: LocalHit, lead: float) -> LocalHit:
+    return hit.with_score(hit.rank.text + lead) if lead else hit

@@ -1,0 +1,96 @@
+"""Running embedding model, with its worker process, its calibration and its vector index."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import sqlite3
+from collections.abc import Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+
+from pkn_protocol.search.meaning import least_cosine
+from pknd.finding.search.meaning.ranking import Calibration, Question
+from pknd.finding.search.meaning.vectors import VectorIndex, unit
+from pknd.formats.embedding.embedder import Embedded, Embedder
+
+LOAD_SECONDS = 10.0
+"""Time that a query waits for the model to load: enough for a large model on a slow disk."""
+_ANSWER_SECONDS = 3.0
+"""Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
+_DECOYS = 32
+_UNRELATED = (
+    "The soup needs more salt and a little pepper.",
+    "Parliament passed the budget after a long debate.",
+    "A compiler turns source code into machine instructions.",
+    "Wolves hunt in packs during the winter.",
+)
+_MULTILINGUAL_VOCABULARY = 100_000
+"""A model with more tokens counts as multilingual. Single-language models have some 30,000."""
+
+
+class Model:
+    """Embedding model in a worker process. Call `calibrate` first. Embedding may raise `ModelError`."""
+
+    def __init__(self, folder: Path, fingerprint: str) -> None:
+        self._embedder = Embedder(folder, fingerprint)
+        self._fingerprint = fingerprint
+        # Requests take turns, so a question waits for one request of the indexer at most. In the shared
+        # threads, requests to a stalled process would hold up the whole daemon.
+        self._thread = ThreadPoolExecutor(1, "pkn-embed")
+        self._backlog: Future[None] | None = None
+        """Future that completes when the worker has finished the requests that made a query time out."""
+        self.index: VectorIndex
+        self._calibration: Calibration
+
+    async def calibrate(self) -> None:
+        """Embed nonsense and unrelated texts, to find the similarity that a real match must exceed."""
+        found = await self.embed([["", text] for text in (*map(_nonsense, range(_DECOYS)), *_UNRELATED)])
+        decoys, unrelated = np.split(np.array([one.vector for one in found]), [_DECOYS])
+        self.index = VectorIndex(self._fingerprint, decoys.shape[1])
+        self._calibration = Calibration(
+            unit(decoys.mean(axis=0)),
+            least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
+            self._embedder.vocabulary > _MULTILINGUAL_VOCABULARY,
+        )
+
+    async def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+        return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
+
+    async def question(self, text: str) -> Question:
+        """Embed a query. Raises TimeoutError if the model is too slow, or still busy after a timeout."""
+        if self._backlog is not None and not self._backlog.done():
+            raise TimeoutError
+        answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, [["", text]]))
+        try:
+            await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
+            if not self._embedder.is_loaded:
+                await asyncio.wait([answer], timeout=LOAD_SECONDS - _ANSWER_SECONDS)
+            if not answer.done():
+                with suppress(RuntimeError):  # the model was closed meanwhile
+                    self._backlog = self._thread.submit(lambda: None)
+                raise TimeoutError
+        finally:
+            answer.cancel()
+        return Question(text, answer.result()[0].vector, self.index, self._calibration)
+
+    def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
+        """Make a query for similar items from a document's stored vectors, without the worker process."""
+        vectors = self.index.of(db, [doc]).get(doc)
+        if vectors is None:
+            return None
+        return Question(None, unit(vectors.mean(axis=0)), self.index, self._calibration)
+
+    async def close(self) -> None:
+        """End the process. Waiting requests fail."""
+        self._thread.shutdown(wait=False)
+        await asyncio.to_thread(self._embedder.worker.close)
+
+
+def _nonsense(number: int) -> str:
+    """Make one to three words of arbitrary letters, the same in each run."""
+    letters = "".join(chr(ord("a") + byte % 26) for byte in hashlib.sha256(bytes([number])).digest())
+    return " ".join(letters[10 * word :][: 5 + number % 5] for word in range(1 + number % 3))

@@ -1,0 +1,124 @@
+"""Service that starts and stops search by meaning as the setting `meaning` changes, and reports its state."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from pkn_protocol.control.meaning import OFF, MeaningState
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.search.filters import split_filters
+from pkn_protocol.search.query import MOST_CHARS, BadQuery, wanted_text
+from pknd.base.tasks import Tasks, kept_up
+from pknd.base.wakeup import Wakeup
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import Config
+from pknd.storage.store.index import embeddings
+from pknd.storage.store.index.index import collection
+from pknd.storage.store.store import Store
+
+if TYPE_CHECKING:
+    from pknd.finding.search.meaning.ranking import Question
+    from pknd.finding.search.meaning.session import Session
+
+_ROOM_SHARE = 0.98
+"""Embedding stops at this share of `max_disk`, so that vectors never cause items' contents to be evicted."""
+
+
+class Meaning:
+    """Service for search by meaning. The callback `has_room` tells whether enough disk space is free."""
+
+    def __init__(
+        self, store: Store, config: ConfigFile, has_room: Callable[[int, float], Awaitable[bool]]
+    ) -> None:
+        self._store = store
+        self._config = config
+        self._has_room = partial(has_room, 0, _ROOM_SHARE)
+        self._changed = Wakeup()
+        self._session: Session | None = None
+
+    @property
+    def is_off(self) -> bool:
+        return self._config.config.meaning == OFF
+
+    def configured(self, config: Config) -> None:
+        """Apply the setting `meaning`. Retry a failed model on any config change, which may be the fix."""
+        if self._session is not None and self._session.setting == config.meaning:
+            self._session.try_again()
+        else:
+            self._session = None
+            self._changed.set()
+
+    async def run(self) -> None:
+        tasks = Tasks()
+        while True:
+            try:
+                if not self.is_off:
+                    tasks.begin(kept_up("meaning", self._new_session().run))
+                elif await self._store.read(embeddings.model_of):
+                    await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
+                await self._changed.wait()
+            finally:
+                self._session = None
+                await tasks.stop()
+
+    def _new_session(self) -> Session:
+        from pknd.finding.search.meaning.session import Session
+
+        config = self._config
+        self._session = Session(
+            config.config.meaning, self._store, lambda: config.config.proxy, self._has_room
+        )
+        return self._session
+
+    async def question(self, query: str) -> tuple[Question | None, str]:
+        """Embed a query's words, leaving out filters such as `tag:x` and excluded words.
+
+        Return (embedding, ""), or (None, reason) if the model cannot. Return (None, "") if search by meaning
+        is off or does not apply to the query.
+        """
+        if self._session is None or len(query) > MOST_CHARS:
+            return None, ""
+        try:
+            text = wanted_text(split_filters(query)[0])
+        except BadQuery:
+            # The search by words reports it.
+            return None, ""
+        # The beginning of a word has no meaning.
+        if all(word.endswith("*") for word in text.split()):
+            return None, ""
+        found = await self._session.question(text)
+        return (None, f"searched by words only: {found}") if isinstance(found, str) else (found, "")
+
+    def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
+        """Make a query for items similar to the stored `doc`. Return None without a model or vectors."""
+        model = None if (session := self._session) is None else session.model
+        return None if model is None else model.like(db, doc)
+
+    async def state(self) -> MeaningState:
+        setting, session = self._config.config.meaning, self._session
+        if setting == OFF:
+            return MeaningState(OFF, 0, 0)
+        ready = session is not None and session.model is not None
+        total, waiting = await self._store.read(
+            lambda db: (collection(db, public_only=False).documents, embeddings.count_waiting(db))
+        )
+        if session is None:
+            return MeaningState(setting, 0, total)
+        downloaded = None if session.download is None else session.download.received or None
+        return MeaningState(
+            setting, total - waiting if ready else 0, total, ready, downloaded, session.problem
+        )
+
+    async def alerts(self) -> list[Alert]:
+        session = self._session
+        if session is None or session.problem is None:
+            return []
+        if session.model is not None:
+            more = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
+            return [Alert("meaning", session.problem, Notice("", more))]
+        advice = "pkn tries again later, and at once when you set meaning or proxy"
+        return [Alert("meaning", f"search is by words only: {session.problem}", advice)]

@@ -1,0 +1,1 @@
+"""Asking peers, and answering and forwarding their queries."""

@@ -1,0 +1,256 @@
+"""Query to one peer: the message, its answers, and the signed records behind them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Iterable, Sequence
+from contextlib import aclosing
+from hashlib import blake2b
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError, decode_record, verify_record
+from pkn_protocol.records.ids import Cid, DeviceId
+from pkn_protocol.records.model import Device, Item, Record
+from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query, Term
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.whole import heard
+from pkn_protocol.values import value_class
+from pknd.finding.search.presenting.sections import at_time, on_page
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.fetching import fetch_records
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Filter, get
+from pknd.storage.store.records.removed_devices import is_void
+
+_SEEN_PERSON = b"pkn query seen 1"
+_MAX_MARKS = 32
+
+
+@value_class
+class PeerHit:
+    """Record from a peer's answer to a query, with a verified signature and the passage that the peer chose.
+
+    `confirmed` is True if the peer says that the text has the query's quoted phrases. `author_records` are
+    the `device` record behind the signature, and any profile. They are absent if `record` is stored.
+    """
+
+    record: Record
+    passage: Passage | None
+    author_records: tuple[Record, ...] = ()
+    confirmed: bool = False
+    detail: m.HitDetail | None = None
+
+
+@value_class
+class AnswerPart:
+    """A verified part of a peer's answer, with the time of its arrival and the message's flags."""
+
+    hits: Sequence[PeerHit]
+    time: int
+    is_forwarded: bool = False
+    more: bool = False
+    partial: bool = False
+    cut: bool = False
+
+
+def ask_message(
+    query: Query,
+    statistics: Statistics,
+    wanted: Filter,
+    budget: Budget,
+    request: QueryRequest,
+    *,
+    query_id: bytes,
+    seen: tuple[bytes, ...],
+    timeout_ms: int,
+) -> m.Ask:
+    frequencies = statistics.frequencies
+    return m.Ask(
+        query_id=query_id,
+        text=query.text,
+        terms=tuple(
+            m.QueryTerm(term.word, tuple(sorted(term.stems))[:32], frequency)
+            for term, frequency in zip(query.terms, frequencies, strict=True)
+        ),
+        phrases=query.phrases,
+        excluded=tuple(m.QueryTerm(term.word, tuple(sorted(term.stems))[:32], 0) for term in query.excluded),
+        excluded_phrases=query.excluded_phrases,
+        documents=statistics.documents,
+        mean_length=int(statistics.mean_length),
+        limit=request.limit,
+        nodes=budget.nodes,
+        most_bytes=budget.bytes,
+        hops=budget.hops,
+        timeout_ms=timeout_ms,
+        tags=wanted.tags,
+        author=wanted.author,
+        kind=wanted.kind,
+        since=wanted.since,
+        as_typed=request.as_typed,
+        dated_from=wanted.dated_from,
+        dated_until=wanted.dated_until,
+        public=wanted.audience == PUBLIC,
+        seen=seen[: m.MOST_SEEN],
+    )
+
+
+def seen_hash(device: DeviceId, query_id: bytes) -> bytes:
+    """Hash a device id for a query's list of devices already asked, which prevents asking them again.
+
+    Only a peer that already knows the id can recognise the hash.
+    """
+    return blake2b(device, digest_size=8, key=query_id, person=_SEEN_PERSON).digest()
+
+
+def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
+    """Extract from a peer's search request the query, and the word frequencies by which to rank the hits."""
+    terms = tuple(Term(term.word, heard(term.stems)) for term in ask.terms)
+    excluded = tuple(Term(term.word, frozenset(term.stems)) for term in ask.excluded)
+    frequencies = tuple(term.frequency for term in ask.terms)
+    phrases = tuple(phrase for phrase in ask.phrases if phrase)
+    return (
+        Query(ask.text, terms, phrases, excluded, tuple(filter(None, ask.excluded_phrases))),
+        Statistics(ask.documents, float(max(1, ask.mean_length)), frequencies),
+    )
+
+
+async def ask_peer(
+    env: Environment, connection: Connection, message: m.Ask, *, timeout_s: float
+) -> AsyncGenerator[AnswerPart, None]:
+    """Ask a peer, and yield its hits in up to two parts.
+
+    The first part is from the peer's own disk, the second from its peers. Records that are not stored locally
+    are fetched from the peer and verified.
+
+    Raises:
+        ConnectionClosed, TimeoutError: the peer did not answer.
+    """
+
+    async def verified(reply: m.Message | None, *, is_forwarded: bool) -> AnswerPart | None:
+        if not isinstance(reply, m.Answers):
+            return None
+        hits = await _found(env, connection, within_budget(reply.hits, message), timeout_s)
+        return AnswerPart(
+            hits, env.now(), is_forwarded, reply.more and not is_forwarded, reply.partial, reply.cut
+        )
+
+    async def second() -> AnswerPart | None:
+        return await verified(await anext(replies, None), is_forwarded=True)
+
+    # The peer need not send more parts than are read.
+    async with aclosing(connection.stream(message, timeout_s=timeout_s)) as replies:
+        first = await anext(replies, None)
+        # Beside the first part, since fetching its records would delay this one by a round trip.
+        rest = asyncio.create_task(second())
+        try:
+            if part := await verified(first, is_forwarded=False):
+                yield part
+                if part.more and (part := await rest):
+                    yield part
+        finally:
+            rest.cancel()
+            await asyncio.gather(rest, return_exceptions=True)
+
+
+def answer_hit(
+    cid: Cid, score: float, passage: Passage | None, detail: m.HitDetail | None, *, confirmed: bool
+) -> m.AnswerHit:
+    if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
+        passage = Passage("", 0, ())
+    marks = tuple(place for mark in passage.marks[:_MAX_MARKS] for place in mark)
+    return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
+
+
+def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
+    """Return the first hits that the query's limit and its budget of bytes allow.
+
+    The answering side sends no more, and the asking side reads no more.
+    """
+    kept: list[m.AnswerHit] = []
+    size = 64
+    for hit in hits[: ask.limit]:
+        size += 64 + len(hit.passage.encode("utf-8")) + 4 * len(hit.marks)
+        size += sum(len("".join(pair).encode()) for pair in hit.detail.corrected) if hit.detail else 0
+        if size > ask.most_bytes:
+            break
+        kept.append(hit)
+    return kept
+
+
+async def _found(
+    env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
+) -> list[PeerHit]:
+    if not hits:
+        return []
+    held = await env.store.read(
+        lambda db: {hit.id: found.record for hit in hits if (found := get(db, hit.id)) is not None}
+    )
+    lacking = [hit.id for hit in hits if hit.id not in held]
+    fetched = await _fetch_hits(connection, lacking, timeout_s) if lacking else {}
+    if fetched:
+        # The peer may not know that a device was removed.
+        sent = fetched.items()
+        fetched = await env.store.read(lambda db: {cid: one for cid, one in sent if not is_void(db, one[0])})
+    found = []
+    for hit in hits:
+        record, author_records = fetched.get(hit.id) or (held.get(hit.id), ())
+        if record is not None and isinstance(record.body, Item):
+            found.append(
+                PeerHit(record, _passage(hit, record.body), author_records, hit.confirmed, hit.detail)
+            )
+    return found
+
+
+async def _fetch_hits(
+    connection: Connection, ids: Sequence[Cid], timeout_s: float
+) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
+    blocks: list[bytes] = []
+    for start in range(0, len(ids), m.MOST_FETCHED):
+        part = tuple(ids[start : start + m.MOST_FETCHED])
+        async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
+            blocks += reply.blocks
+    return await asyncio.to_thread(_verified, blocks, set(ids))
+
+
+def valid_records(blocks: Iterable[bytes]) -> list[Record]:
+    records: list[Record] = []
+    for block in blocks:
+        try:
+            record = decode_record(block)
+            verify_record(record)
+        except (RecordError, BadEncoding):
+            continue
+        records.append(record)
+    return records
+
+
+def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
+    """Return the valid, public `wanted` records, each with its `author_records`."""
+    records = valid_records(blocks)
+    joined = {(r.author, r.body.device): r for r in records if isinstance(r.body, Device)}
+    profiles = {
+        r.author: (joined[r.author, r.by], r)
+        for r in records
+        if r.kind == "profile" and r.audience is None and (r.author, r.by) in joined
+    }
+    return {
+        r.id: (r, (joined[r.author, r.by], *profiles.get(r.author, ())))
+        for r in records
+        if r.id in wanted and r.audience is None and (r.author, r.by) in joined
+    }
+
+
+def _passage(hit: m.AnswerHit, item: Item) -> Passage | None:
+    if not hit.passage:
+        return None
+    pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
+    marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
+    passage, detail = Passage(hit.passage, 0, marks), hit.detail or m.HitDetail(0)
+    if detail.seconds is not None:
+        return at_time(passage, detail.seconds)
+    return on_page(passage, item, detail.page) if detail.page else passage

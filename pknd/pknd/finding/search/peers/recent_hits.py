@@ -1,0 +1,62 @@
+"""Memory of the hits that peers have supplied lately. A search stores nothing, but its results must open."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cachetools import FIFOCache
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Profile, Record
+from pkn_protocol.values import value_class
+from pknd.finding.search.peers.peer_query import AnswerPart
+from pknd.network.channel.connection import Connection
+from pknd.social.trust.view import PeopleView
+
+MOST_RECENT = 2000
+"""Hits that are remembered: a few MiB."""
+
+
+@value_class
+class Supply:
+    """A public hit and the peer that gave it. `steps` is how far off its copy lies."""
+
+    record: Record
+    author_records: tuple[Record, ...]
+    supplier: AuthorId
+    device: DeviceId
+    steps: tuple[float, bool]
+    time: int
+
+    @property
+    def claimed_name(self) -> str | None:
+        return next((one.body.name for one in self.author_records if isinstance(one.body, Profile)), None)
+
+
+class RecentHits(FIFOCache[Cid, Supply]):
+    def __init__(self) -> None:
+        super().__init__(MOST_RECENT)
+        self.names: Mapping[AuthorId, str] = {}
+        """The names that the authors claim. It is replaced as a whole, so any thread may read it."""
+
+    def remember(self, hits: Mapping[Cid, Supply]) -> None:
+        self.update(hits)
+        new = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
+        if not new.items() <= self.names.items():
+            self.names = dict([*self.names.items(), *new.items()][-MOST_RECENT:])
+
+
+def add_supplies(
+    found: dict[Cid, Supply], part: AnswerPart, connection: Connection, view: PeopleView
+) -> None:
+    """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
+    peer = connection.peer
+    steps = view.steps.get(peer.author, float("inf")), part.is_forwarded
+    for hit in part.hits:
+        record, known = hit.record, found.get(hit.record.id)
+        if (
+            record.audience is None
+            and record.author not in view.blocked
+            and (known is None or steps < known.steps)
+        ):
+            found[record.id] = Supply(record, hit.author_records, peer.author, peer.device, steps, part.time)

@@ -1,0 +1,141 @@
+"""The peers that may get a query's words, and the account of who got them (SPEC, Search, Asking others)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from pkn_protocol.control.query import QueryResult, Scope
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.patience import PeerCandidate
+from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import readers_of
+from pknd.finding.search.peers.waiting import Round
+from pknd.finding.search.presenting.results import Findings
+from pknd.network.channel.connection import Connection
+from pknd.network.sync.service import Sync
+from pknd.social.trust.audiences import circle_label, find_audience
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
+from pknd.social.trust.view import PeopleView
+
+
+class Recipients:
+    """The connections that one query may ask. Within an audience these are only its readers."""
+
+    def __init__(
+        self,
+        view: PeopleView,
+        sync: Sync,
+        connections: Iterable[Connection],
+        scope: Scope,
+        circle: str | None,
+    ) -> None:
+        self._view, self._sync = view, sync
+        self._audience = audience = PUBLIC if circle is None else find_audience(view, circle)
+        self._readers = None if audience == PUBLIC else view.readers(audience) | {view.me}
+        # One hop reaches the readers, and lets none of them forward.
+        self.budget = Budget() if self._readers is None else Budget(hops=1)
+        self.peers = {
+            connection.peer.device: connection
+            for connection in (() if scope is Scope.LOCAL else connections)
+            if self._may_read(person := connection.peer.author)
+            and (scope is Scope.EVERYONE or person in view.near or person in view.asked_colleagues)
+        }
+
+    def likely_names(self, words: str) -> tuple[str, ...]:
+        """Name the people whom a query will probably ask. Any colleague may have to confirm a phrase."""
+        return self._names(
+            connection
+            for connection in self.peers.values()
+            if connection.peer.author not in self._view.companions
+            or self._may_add(connection)
+            or '"' in words
+        )
+
+    def candidates(self, state: Findings, limit: int, round_: Round) -> list[PeerCandidate]:
+        # They have the texts that are not here.
+        confirming = state.unconfirmed_authors(limit)
+        promise: dict[AuthorId, float] = {}
+        for cid, ranked in state.ranks.items():
+            author = state.held[cid].record.author
+            promise[author] = promise.get(author, 0.0) + ranked.score
+        return [
+            PeerCandidate(
+                device,
+                author := connection.peer.author,
+                self._view.steps.get(author),
+                promise.get(author, 0.0),
+                unknown=self._may_add(connection),
+                rtt_ms=connection.rtt_ms,
+                silences=int(not round_.awaits(connection)),
+                confirms=author in confirming,
+                beyond=self._knows_others(connection),
+                colleague=author in self._view.companions,
+            )
+            for device, connection in self.peers.items()
+        ]
+
+    def report(self, result: QueryResult, round_: Round) -> QueryResult:
+        """Name the people who were asked, and those whose answers a result lacks."""
+        view, answers = self._view, round_.answered
+        asked = {connection.peer.author for connection in round_.asked}
+        connected = {connection.peer.author for connection in self.peers.values()}
+        colleagues = (view.asked_colleagues | asked) & view.companions if self._readers is None else set()
+        needless = {
+            connection.peer.author for connection in self.peers.values() if not self._may_add(connection)
+        }
+        return replace(
+            result,
+            asked=self._names(round_.asked),
+            forwarders=self._names(peer for peer, part in round_.parts if part.more),
+            silent=self._names(round_.asked.keys() - answers.keys()),
+            silent_behind=self._names(peer for peer, part in answers.items() if part.partial),
+            offline=tuple(sorted(map(view.called, filter(self._may_read, view.trusted - connected)))),
+            unasked=tuple(sorted(map(view.called, connected - asked - view.companions))),
+            unasked_behind=self._names(peer for peer, part in answers.items() if part.cut),
+            colleagues=len(colleagues),
+            colleagues_asked=len(colleagues & asked),
+            colleagues_missed=len(colleagues - asked - needless),
+            offered_teams=self._teams(switch=None),
+            teams_off=self._teams(switch=False),
+        )
+
+    def askable(self) -> tuple[str, ...]:
+        """Name the audiences to offer a question to. A search within one audience stays there."""
+        view = self._view
+        teams = [team.id for team in view.circles.values() if not followed_team(team)]
+        return tuple(
+            circle_label(view, team) if team else audience
+            for audience in ((TRUSTED, *teams) if self._readers is None else (self._audience,))
+            if (team := view.circles.get(audience)) or audience == TRUSTED
+            if view.readers(audience) and view.me not in readers_of(team)
+        )
+
+    def _teams(self, *, switch: bool | None) -> tuple[str, ...]:
+        view = self._view
+        return tuple(
+            circle_label(view, team)
+            for team in (view.circles.values() if self._readers is None else ())
+            if view.asked_teams.get(team.id) is switch
+            and not followed_team(team)
+            and not view.companions.isdisjoint(view.members(team.id))
+        )
+
+    def _may_read(self, person: AuthorId) -> bool:
+        return self._readers is None or person in self._readers
+
+    def _knows_others(self, connection: Connection) -> bool:
+        is_known = connection.peer.author in self._view.neighbours
+        return self._readers is None and is_known and self._sync.knows_others(connection)
+
+    def _may_add(self, connection: Connection) -> bool:
+        """Tell whether a peer may hold items whose summaries are not here."""
+        peer = self._sync.peers().get(connection.peer.device)
+        is_in_step = (
+            peer is not None and peer.in_step.is_set() and connection.peer.author in self._view.neighbours
+        )
+        return not is_in_step or self._knows_others(connection)
+
+    def _names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
+        return tuple(sorted(map(self._view.called, {connection.peer.author for connection in connections})))

@@ -1,0 +1,77 @@
+"""Hints for the user when the wording of a query is the reason that it finds little or nothing."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from pkn_protocol.control.query import Hit, QueryRequest
+from pkn_protocol.search.filters import TypedFilters
+from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages, wanted_text
+from pkn_protocol.text.analysis import is_single_unspaced
+from pkn_protocol.text.asked import asked_words
+from pkn_protocol.text.whole import whole_stems
+from pknd.finding.search.matching.exact_places import sought_codes
+from pknd.finding.search.matching.understanding import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
+
+_LETTERS = r"[^\W\d_]"
+# Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
+_WITHIN = re.compile(rf"(?<![\w*-]){_LETTERS}+\*{_LETTERS}+(?![\w*-])")
+_AT_THE_BEGINNING = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
+
+
+def hint_for(query: Query, *, found: bool, is_sent: bool = False) -> str:
+    """Say what a query excludes, why it matches nothing, or why its `*` does not work."""
+    if _WITHIN.search(query.text) or (not found and _AT_THE_BEGINNING.search(query.text)):
+        return "* works only at the end of a word, as in postg*"
+    parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent else ()
+    prefixes = {word.word for part in parts for word in asked_words(part) if word.is_beginning}
+    if len(prefixes) > MAX_PEER_PREFIXES or any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes):
+        return "on other computers * needs three letters before it, and works for up to three words"
+    if excluded := excluded_parts(query.text):
+        words = [f'"{part}"' for part in excluded]
+        return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"
+    if found:
+        return ""
+    words = list(dict.fromkeys(term.word for term in query.terms))
+    asked = ", ".join(words)
+    if all(stop_languages(word) for word in words):
+        return f"too common to search for: {asked}; add another word"
+    if all(is_single_unspaced(word) for word in words):
+        return (
+            f"{asked} is found only where it stands alone: in texts without spaces between words, "
+            "search for two characters or more"
+        )
+    return ""
+
+
+def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
+    """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
+
+    Poor means that no hit shows more than half of the query's words, in its title, section and passage.
+    """
+    if query.phrases or not hits or sought_codes(query):
+        return not (query.phrases or hits)
+    terms = query.telling
+    return len(terms) > 1 and all(2 * _count_shown(terms, hit) <= len(terms) for hit in hits)
+
+
+def _count_shown(terms: Sequence[Term], hit: Hit) -> int:
+    passages = [
+        (hit.passage or "", hit.marks),
+        *((remark.passage or "", remark.marks) for remark in hit.remarks),
+    ]
+    marked = [passage[mark.start : mark.end] for passage, marks in passages for mark in marks]
+    stems = set(whole_stems(" ".join((hit.title, hit.section, *hit.tags, *marked)), hit.lang or "en"))
+    return sum(not stems.isdisjoint(term.stems) for term in terms)
+
+
+def typed_filters(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
+    """Return a query's filters by name, as typed. Several tags are joined with spaces."""
+    filters = {
+        "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),
+        "author": request.author or typed.author,
+        "kind": request.kind or typed.kind,
+        "since": typed.since,
+    }
+    return {name: str(value) for name, value in filters.items() if value}

@@ -1,0 +1,74 @@
+"""The text of an enclosure."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pknd.base.errors import DomainError
+from pknd.finding.referrals.snapshots import relinked, snapshot
+
+ID = "bafyreigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"
+LINKS = {
+    "[[Secret]]": "(link left out)",
+    "![[Secret#Part]]": "(link left out)",
+    "[[Secret|the list]]": "the list",
+    "[the [long] list](Secret.md 'Secret (old)')": "the [long] list",
+    "[list](<a Secret.md>)": "list",
+    "![](Secret.png)": "(link left out)",
+    "[![lid](lid.png)](Secret.md)": "![lid](pkn:new)",
+    "[the photo](lid.png)": "the photo",
+    "![[lid.png|300]]": "![](pkn:new)",
+    '<img src="lid.png"> <a href="Secret.md">list</a>': '<img src="pkn:new"> <a href="">list</a>',
+    f"pkn:{ID}": "(link left out)",
+    f"pkn:{ID}#Secret": "(link left out)",
+    f"[list](pkn:{ID}#Secret)": "list",
+    f"[list](http://127.0.0.1:7868/items/{ID})": "list",
+    "[list](obsidian://open?file=Secret)": "list",
+    "[shop](https://example.org/a_(b))": "[shop](https://example.org/a_(b))",
+    "`[[ -f x ]]`": "`[[ -f x ]]`",
+}
+PICTURES = {"lid.png": "new", "[[lid.png|300]]": "new"}
+NOTE = "# Log\n\nIntro.\n\n## Kettle\n\nIt leaks.\n\n```sh\n# Oven\n```\n\n### Lid\n\n![lid][1]\n\nOven\n----\n\nNo kettle here.\n\n[1]: lid.png\n"  # noqa: E501
+
+
+@pytest.mark.parametrize("written", LINKS)
+def test_only_labels_pictures_and_web_links_stay(written):
+    assert relinked(f"See {written}, too.", PICTURES) == f"See {LINKS[written]}, too."
+
+
+@given(st.lists(st.sampled_from(list(LINKS)), max_size=6), st.sampled_from([" ", "\n- ", "\n\n> ", " | "]))
+def test_links_do_not_disturb_each_other(links, gap):
+    assert relinked(gap.join(["a", *links]), PICTURES) == gap.join(["a", *map(LINKS.get, links)])
+
+
+def test_a_definition_stays_only_for_a_picture():
+    text = '![lid][1] [list][2]\n\n[1]: lid.png\n[2]: Secret.md "Secret"'
+    assert relinked(text, PICTURES) == "![lid][1] [list][2]\n\n[1]: pkn:new\n"
+
+
+def test_fields_tags_and_hidden_comments_stay_behind():
+    text = "---\r\nclient: Secret\r\n---\r\n#secret #secret/too\r\nIt leaks.%%Secret%%<!-- Secret -->\r\n"
+    assert snapshot(text, "text/markdown", "Log", None) == "# Log\n\nIt leaks."
+
+
+def test_other_texts_stay_text():
+    assert snapshot("a <b> ```", "text/plain", "Log", None) == "# Log\n\n````\na <b> ```\n````"
+
+
+@pytest.mark.parametrize(
+    ("text", "words", "part"),
+    [
+        (NOTE, "kettle", NOTE[NOTE.index("## K") : NOTE.index("Oven\n--")] + "[1]: lid.png"),
+        (NOTE, "Oven", NOTE[NOTE.index("Oven\n--") : -1]),
+        (NOTE, "intro", "# Log\n\nIntro."),
+        ("# Diary\n\nA quarrel.\n\nThe kettle\nleaks.\n\nA walk.", "kettle leaks", "The kettle\nleaks."),
+    ],
+)
+def test_a_section_is_found_by_its_heading_or_words(text, words, part):
+    assert snapshot(text, "text/markdown", "Secret", words) == part
+
+
+@pytest.mark.parametrize("words", ["toaster", "l"])
+def test_words_must_choose_one_section(words):
+    with pytest.raises(DomainError, match="section"):
+        snapshot(NOTE, "text/markdown", "Log", words)

@@ -1,0 +1,127 @@
+"""An answer depends only on what its asker may read."""
+
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from bench.payloads import text_payload
+from pkn_protocol.channel import messages as m
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import text_stems
+from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.peers.responder import answer_with
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index import restricted, vocabulary
+from pknd.storage.store.index.catalogue import Catalogue
+from pknd.storage.store.index.index import add_document
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.removal import remove_records
+from tests.support.empty_store import new_database
+from tests.support.indexing import texts
+from tests.support.people import NOW, Person
+from tests.support.sizes import examples
+
+OPEN, SECRET = Person("open"), Person("secret")
+WORDS = (
+    "time sheet",
+    "timesheet",
+    "gardener",
+    "gardenia",
+    "gardens",
+    "gardner",
+    "Urlaubsantrag",
+    "Antrag",
+    "Anträge",
+    "to be",
+    "log in",
+    "AB-12",
+    "счета",
+    "wing",
+)
+QUERIES = (
+    *WORDS,
+    "gard*",
+    "gardenr",
+    "wing -gard*",
+    '"to be"',
+    '"wing gardens"',
+    "login",
+    "Urlaub",
+    "wing gardnier",
+)
+phrases = st.lists(st.sampled_from(WORDS), min_size=1, max_size=4).map(" ".join)
+notes = st.tuples(st.sampled_from([OPEN, SECRET]), phrases, phrases, st.sampled_from(["en", "de", "ru"]))
+
+
+def is_open(group):
+    return group.author == OPEN.author
+
+
+def answers(path, written):
+    with closing(new_database(path)) as db:
+        db.execute("BEGIN")
+        catalogue = Catalogue()
+        for person in OPEN, SECRET:
+            person.join(db)
+        for number, (record, text) in enumerate(written):
+            row = ingest(db, record, now=NOW).rowid
+            add_document(db, row, record, public=True, text=text_stems(record.body, text))
+            if number % 3 == 1:
+                vocabulary.count_some(db)
+                catalogue.subset(db, is_open)
+        text_of = texts({record.id: text for record, text in written})
+        matcher = Matchers().within(db, catalogue.subset(db, is_open), text_of)
+        asks = (m.Ask(bytes(16), words, (), (), (), 0, 1, 2, 0, 65536, 0, 1000) for words in QUERIES)
+        return {ask.text: answer_with(matcher, ask, NOW)[0] for ask in asks}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("few", [0, 500], ids=["large", "small"])
+@examples(15, 300)
+@given(st.lists(notes, min_size=4, max_size=12))
+def test_homes_that_differ_only_in_unreadable_notes_answer_alike(few, drawn):
+    written = [
+        (author.record("note", Item(title, lang=lang, payload=text_payload(text)), time=NOW - number), text)
+        for number, (author, title, text, lang) in enumerate([*drawn, (OPEN, "Birds", "A wing", "en")])
+    ]
+    with TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(restricted, "_FEW_DOCUMENTS", few)
+        # So that a hidden word could take the place of a readable one.
+        patch.setattr(vocabulary, "MOST_WORDS", 1)
+        alone = answers(Path(folder, "alone.db"), [pair for pair in written if is_open(pair[0])])
+        assert alone["wing"]
+        assert answers(Path(folder, "mixed.db"), written) == alone
+
+
+def test_a_reused_row_keeps_its_readers_in_each_snapshot(db, tmp_path):
+    catalogue = Catalogue()
+    for person in OPEN, SECRET:
+        person.join(db)
+    row = ingest(db, SECRET.note("Diary"), now=NOW).rowid
+    with closing(open_database(tmp_path / "pkn.db")) as earlier:
+        earlier.execute("BEGIN")
+        assert not catalogue.subset(earlier, is_open).mask[row]
+        remove_records(db, [row])
+        assert ingest(db, OPEN.note("Wings"), now=NOW).rowid == row
+        assert catalogue.subset(db, is_open).mask[row]
+        assert not catalogue.subset(earlier, is_open).mask[row]
+
+
+def test_a_new_note_costs_an_answer_the_same_in_any_home(db):
+    catalogue, costs = Catalogue(), []
+    db.execute("BEGIN")
+    OPEN.join(db)
+    for size in 2, 60:
+        for number in range(size):
+            ingest(db, OPEN.note(f"Note {number} of {size}"), now=NOW)
+        catalogue.subset(db, is_open)
+        row, steps = ingest(db, OPEN.note(f"New {size}"), now=NOW).rowid, list[int]()
+        db.set_progress_handler(lambda steps=steps: steps.append(1), 1)
+        assert catalogue.subset(db, is_open).mask[row]
+        db.set_progress_handler(None, 1)
+        costs.append(len(steps))
+    assert costs[1] <= costs[0]

@@ -1,0 +1,105 @@
+"""Scores and matches from a text's term vector are those that reading the text gives."""
+
+from __future__ import annotations
+
+import random
+import sqlite3
+from collections import Counter
+
+import pytest
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import text_stems
+from pkn_protocol.search.query import parse_query
+from pkn_protocol.text.term_vector import term_vector
+from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
+from pknd.finding.search.matching.full_texts import scored_by_texts
+from pknd.finding.search.matching.local import local_query, statistics_of
+from pknd.finding.search.matching.texts import TextOf
+from pknd.finding.search.matching.unread_documents import Unread, apply, changes_of
+from pknd.finding.search.presenting.item_passages import passage_of
+from pknd.formats.capture.syntax.marks import seen_words
+from pknd.storage.store.contents.blocks import set_complete
+from pknd.storage.store.index.index import add_document
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.lookup import Filter, get_row
+from tests.support.indexing import WORDS, texts, written
+from tests.support.people import NOW, Person
+
+pytestmark = pytest.mark.slow
+
+TOKENS = (
+    *WORDS,
+    "the",
+    "-",
+    "\n\n",
+    "**frost**",
+    "fr**os**t",
+    "[walked](https://a.example/frost)",
+    "茶道" * 90,
+)
+
+
+def some_text(chance: random.Random) -> str:
+    return " ".join(chance.choices([*TOKENS, *["snow"] * 40], k=chance.randrange(200)))
+
+
+@pytest.mark.parametrize("words", ["frost", "茶 C#", "quince", " ".join(WORDS)])
+def test_a_vector_counts_and_finds_the_words_of_its_text(words: str) -> None:
+    chance, wanted = random.Random(1), parse_query(words, {"en"}).stems
+    # A long text is searched in another way.
+    for text in ["", "the", " ".join(TOKENS * 200), *(some_text(chance) for _ in range(20))]:
+        vector, tokens = term_vector(read_stems(text, "en")), text.split()
+        assert vector.counts(wanted) == Counter(stem for stem in whole_stems(text, "en") if stem in wanted)
+        assert vector.tokens_with(tokens, wanted) == set(tokens_with(tokens, "en", wanted))
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["\ufeff\nA puffin dives", "\ufeff\nA puffin " + "dives " * 90_000, "[puffin," + "x" * 210_000],
+    ids=["byte order mark", "long with a mark", "one long token"],
+)
+def test_a_text_whose_tokens_are_not_those_of_its_vector_has_a_passage(
+    db: sqlite3.Connection, anna: Person, text: str
+) -> None:
+    anna.join(db)
+    record, query = written(anna, 1, text, "text/plain"), parse_query("puffin", {"en"})
+    held = get_row(db, ingest(db, record, now=NOW).rowid)
+    assert held is not None and isinstance(record.body, Item)
+    add_document(db, held.rowid, record, public=True, text=text_stems(record.body, text.lstrip("\ufeff")))
+    passage = passage_of(db, held, query, statistics_of(db, query), texts({record.id: text}))
+    assert passage is not None
+    assert [passage.text[start:end] for start, end in passage.marks] == ["puffin"]
+
+
+def test_a_home_answers_the_same_before_and_after_it_has_vectors(
+    db: sqlite3.Connection, anna: Person
+) -> None:
+    anna.join(db)
+    chance, held, unread = random.Random(2), {}, []
+    for number in range(12):
+        text = some_text(chance)
+        record = written(anna, number, text, "text/markdown")
+        assert isinstance(record.body, Item)
+        rowid = ingest(db, record, now=NOW).rowid
+        set_complete(db, rowid)
+        add_document(db, rowid, record, public=True, text=text_stems(record.body, text, seen_words))
+        held[record.id] = text
+        unread.append(Unread(rowid, record, True, True, True, False, text))
+
+    def answer(words: str, for_scores: TextOf) -> list[object]:
+        query = parse_query(words, {"en"})
+        asked = query, statistics_of(db, query)
+        hits = local_query(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
+        assert hits
+        return [
+            (hit, passage_of(db, hit.held, *asked, texts(held)) is None)
+            for hit in scored_by_texts(db, hits, *asked, text_of=for_scores)
+        ]
+
+    # As the migration leaves them.
+    db.execute("DELETE FROM term_vector")
+    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")
+    before = {words: answer(words, texts(held)) for words in ("frost", "walk wifi", "茶 note", "C#")}
+    apply(db, changes_of(unread))
+    assert {words: answer(words, texts({})) for words in before} == before

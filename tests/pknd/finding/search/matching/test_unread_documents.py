@@ -1,0 +1,122 @@
+"""The index follows the texts that are here. What came is found at once, what went is not."""
+
+from __future__ import annotations
+
+import random
+import sqlite3
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.search.documents import text_stems
+from pknd.finding.search.matching.unread_documents import Unread, apply, changes_of, unread
+from pknd.formats.capture.syntax.html import seen_text
+from pknd.storage.store.contents.blocks import set_complete
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.index import recent, runs
+from pknd.storage.store.index.index import NewDocument, add_documents, tidy_now
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.removal import drop_payload, remove_records
+from tests.support.indexing import WORDS, written
+from tests.support.people import NOW, Person
+
+PAGE = "<title>Frost</title><script>var c = hidden</script><p>The <b>frost</b> of May.</p>"
+
+
+def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:
+    """Every posting, wherever it lies."""
+    parts = recent.all_of(db)
+    parts += [runs._read(db, chunk) for chunk in runs._chunks(db, "1", ())]
+    found = [
+        one
+        for part in parts
+        for one in zip(*(a.tolist() for a in (part.stems, part.entries, part.codes)), strict=True)
+    ]
+    assert len(found) == len(set(found))
+    return set(found)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("most_recent", [10, 100_000])
+def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
+    db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch, most_recent: int
+) -> None:
+    monkeypatch.setattr(recent, "MOST_POSTINGS", most_recent)
+    anna.join(db)
+    chance = random.Random(1)
+    texts = [(" ".join(chance.choices(WORDS, k=chance.randrange(1, 30))), "text/markdown") for _ in range(20)]
+    texts += [
+        (" ".join(f"word{n} word{n}" for n in range(1200)) + " quince", "text/plain"),
+        ("Cold.\n\n## Late frost\n\nCover the beds.", "text/markdown"),
+        (PAGE, "text/html"),
+    ]
+    documents = []
+    for number, (text, kind) in enumerate(texts):
+        record = written(anna, number, text, kind, ("C++", "garden/beds")[: number % 3])
+        rowid = ingest(db, record, now=NOW).rowid
+        documents.append((rowid, record, text))
+    expected_of = [
+        NewDocument(rowid, record, True, text_stems(record.body, seen_text(text, record.body.payload.type)))  # type: ignore[union-attr,arg-type]
+        for rowid, record, text in documents
+    ]
+    for rowid, *_ in documents:
+        set_complete(db, rowid)
+    changes = changes_of(
+        [Unread(rowid, record, True, False, True, False, text) for rowid, record, text in documents]
+    )
+    apply(db, changes)
+    assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
+    # What a reader sees of a page is shorter than its source.
+    assert [change.anew for change in changes] == [False] * (len(changes) - 1) + [True]
+    found = held(db), db.execute("SELECT * FROM term_vector").fetchall()
+    add_documents(db, expected_of)
+    assert (held(db), db.execute("SELECT * FROM term_vector").fetchall()) == found
+
+
+def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person) -> None:
+    anna.join(db)
+    record = written(anna, 1, PAGE, "text/html")
+    rowid = ingest(db, record, now=NOW).rowid
+    before = held(db)
+    set_complete(db, rowid)
+    apply(db, changes_of([Unread(rowid, record, True, False, True, False, PAGE)]))
+    read = held(db)
+    assert read != before
+    # Its blocks made room for others: it is found by its summary again.
+    drop_payload(db, rowid)
+    apply(db, changes_of([Unread(rowid, record, True, True, False, False, None)]))
+    assert held(db) == before
+    assert db.execute("SELECT * FROM term_vector").fetchall() == []
+    set_complete(db, rowid)
+    [late] = changes_of([Unread(rowid, record, True, False, True, False, PAGE)])
+    remove_records(db, [rowid])
+    # It was read before it was taken back, and comes to be written after that.
+    apply(db, [late])
+    tidy_now(db)
+    assert held(db) == set()
+    assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (0,)
+
+
+@pytest.mark.slow
+def test_texts_do_not_wait_for_pdfs(db: sqlite3.Connection, anna: Person, tmp_path: Path) -> None:
+    anna.join(db)
+
+    def come(number: int, kind: str) -> int:
+        rowid = ingest(db, written(anna, number, "frost", kind), now=NOW).rowid
+        set_complete(db, rowid)
+        return rowid
+
+    def read() -> list[int]:
+        found = unread(db, BlockFiles(tmp_path), pdfs)
+        apply(db, changes_of(found))
+        return [one.doc for one in found]
+
+    pdfs: set[int] = set()
+    note, *books = [come(0, "text/plain"), *(come(number, "application/pdf") for number in range(1, 121))]
+    assert read() == [note]
+    assert read() == [books.pop()]
+    late = come(121, "text/plain")
+    assert read() == [late]
+    # One that went before its turn is passed over.
+    remove_records(db, [books.pop()])
+    assert [read() for _ in range(119)] == [[book] for book in reversed(books)] + [[]]

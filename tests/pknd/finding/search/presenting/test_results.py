@@ -1,0 +1,63 @@
+"""What a query has found so far, and who may still say something about it."""
+
+from __future__ import annotations
+
+import sqlite3
+
+import pytest
+
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.search.query import parse_query
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import Statistics
+from pknd.finding.search.matching.understanding import Understood
+from pknd.finding.search.presenting.results import Findings, Presenter
+from pknd.library.reading.summaries import Holders
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Filter, Held
+from tests.support.people import NOW, Person
+
+
+def findings(text: str, people: list[Person], confirmed: set[int]) -> Findings:
+    """One note of each, the first the best."""
+    query = parse_query(text, {"en"})
+    figures = Statistics(1, 1.0, (1,) * len(query.terms))
+    found = Findings(query, figures, None, Filter(now=NOW), Understood(query))
+    for place, person in enumerate(people):
+        held = Held(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
+        rank = Rank(9.0 - place, 1.0, 1.0, 1.0)
+        found.enter(held, rank, None, confirmed=place in confirmed)
+    return found
+
+
+def test_those_who_wrote_what_is_not_confirmed_among_the_best_are_waited_for(
+    anna: Person, bruno: Person, chiara: Person
+) -> None:
+    found = findings('"wing of a swift"', [anna, bruno, chiara], {1})
+    assert found.unconfirmed_authors(3) == {anna.author, chiara.author}
+    assert found.unconfirmed_authors(2) == {anna.author}
+
+
+@pytest.mark.parametrize(("text", "waited_for"), [("wing swift", False), ('wing -"of a crane"', True)])
+def test_without_phrases_nobody_is_waited_for_whatever_answers_say(
+    text: str, waited_for: bool, anna: Person
+) -> None:
+    assert findings(text, [anna], set()).unconfirmed_authors(10) == ({anna.author} if waited_for else set())
+
+
+def test_texts_are_read_only_for_the_passages_that_are_shown(
+    db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
+) -> None:
+    found, read = findings("wing", [anna, bruno, chiara], set()), []
+
+    def text_of(_db: sqlite3.Connection, held: Held) -> str:
+        read.append(held.record.author)
+        return "A wing lifts."
+
+    found.text_of = text_of
+    request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
+    shown = Presenter(request, found, view, Holders("", {}), {}).shown(
+        db, found.groups(view, request), final=True
+    )
+    assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
+    assert read == [anna.author, bruno.author]
