@@ -110,3 +110,16 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
     expect(page.locator("#title")).to_have_value("Is my salary fair?")
     expect(page.get_by_label("a colleague or a team")).not_to_be_checked()
     visit.close()
+
+
+def test_only_own_texts_are_offered_and_an_enclosure_makes_no_expert(three: list[InsideNode]) -> None:
+    anna, carla, _ = three
+    words = "A lathe chatters when its spindle is loose."
+    carla.publish(f"# Ours\n\n{words}", "--to", "works")
+    note = carla.publish(f"# Mine\n\n{words}", "--to", "private")
+    question = anna.pkn("ask", "Why does my lathe spindle chatter?")["id"]
+    settle()
+    carla.pkn("answer", question, "--with", note, "--yes")
+    assert news(anna) == {("comment", "Why does my lathe spindle chatter?")}
+    assert "Mine" in anna.titles("lathe", "--local") and not anna.pkn("who", "lathe")["people"]
+    assert [match["title"] for match in carla.pkn("show", question)["passing"]["notes"]] == ["Mine"]
