@@ -205,7 +205,8 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
         app.say(f"Next: {typed('query WORDS')} searches, {typed('peers')} shows who is near")
     sys.stdout.flush()
     note_defaults(app, about)
-    note_old_daemon(app, about)
+    if not started:
+        note_old_daemon(app, about)
     for alert in about.alerts:
         if alert.code == "version":
             app.note(f"{alert.text}; {alert.next}")
