@@ -200,3 +200,24 @@ async def test_a_film_that_is_elsewhere_shows_its_length(
         assert '<a href="#t=70">1:10</a>, 13:00' in shown
         assert [step async for step in anna.daemon.library.items.fetch(talk, timeout_s=20)]
         assert 'preload="metadata"' in (await browser.get(f"/items/{page.item}"))[1]
+
+
+async def test_meetings_join_as_zoom_and_teams_name_them(anna: Inside, tmp_path: Path) -> None:
+    zoom, teams = "GMT20260301-140000_Recording", "-20260301_140000-Meeting Recording"
+    expected = {
+        f"{zoom}_1920x1080.mp4": [f"{zoom}.transcript.vtt"],
+        f"{zoom}_gallery_640x360.mp4": [f"{zoom}.transcript.vtt"],
+        f"Plan 2.0{teams}.mp4": [f"Plan 2.0{teams}-en-US.vtt"],
+        f"Kick-off{teams}.mp4": ["Kick-off.vtt"],
+        f"Weekly{teams}.mp4": [],
+        f"Weekly{teams.replace('0301', '0308')}.mp4": [],
+        "talk.mp4": ["talk-de-DE.vtt"],
+        "odd_.mp4": ["odd_.vtt"],
+    }
+    names = {"Weekly.vtt", "talk-to-me.vtt"}.union(*expected.values())
+    words = {name: await publish(anna.daemon, tmp_path / name, (VTT + name).encode()) for name in names}
+    films = {name: await publish(anna.daemon, tmp_path / name, sound(1) + name.encode()) for name in expected}
+    assert {name: await transcripts(anna.daemon, film) for name, film in films.items()} == expected
+    for name, item in words.items():
+        joined = {recording.item for recording in (await seen(anna.daemon, item)).recordings}
+        assert joined == {films[film] for film in expected if name in expected[film]}

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 
 from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
@@ -24,6 +24,12 @@ from pknd.storage.store.sources.feeds import feed_title
 _MOST_BACKLINKS = 100
 _LABEL = re.compile(r"\.(?:[a-z]{2,3}(?:-[a-z0-9]{2,8}){0,2}|transcript|forced)\Z")
 """The language or kind in a name such as `talk.en-us.vtt`."""
+_LOCALE = r"-[a-z]{2,3}-[A-Z]{2}"
+"""Teams adds this to a transcript's name."""
+_VIEW = r"(?:_(?:as|avo|gvo|gallery))?_\d{3,4}x\d{3,4}"
+"""Zoom adds this to a recording's name."""
+_OCCASION = r"-\d{8}_\d{6}(?:utc)?-.*"
+"""Teams adds the time and "Meeting Recording" to a meeting's title."""
 
 
 def is_recording(held: Held) -> bool:
@@ -81,22 +87,32 @@ def left_behind(db: sqlite3.Connection, going: Iterable[Held]) -> list[Held]:
 
 def _namesakes(db: sqlite3.Connection, held: Held) -> list[Held]:
     """Find the files that a player would take together, such as `talk.mp4` and `talk.en.vtt`."""
-    near = files_beside(db, held.record.item_id, name_key(_name(held).partition(".")[0] + "."))
+    title = re.split(rf"\.|{_LOCALE}|{_VIEW}|{_OCCASION}", _name(held), flags=re.IGNORECASE)[0]
+    beginnings = {f"{name_key(title + '.')[:-1].rstrip()}{sign}" for sign in ". "}
+    near = [file for beginning in beginnings for file in files_beside(db, held.record.item_id, beginning)]
+    near.sort(key=lambda file: (len(_name(file)), _name(file)))
+    named, titled = defaultdict[str, list[Held]](list), defaultdict[str, list[Held]](list)
+    for file in filter(is_recording, near):
+        stem = _name(file).rpartition(".")[0]
+        for name in {_name(file), stem, re.sub(rf"{_VIEW}\Z", "", stem)}:
+            named[name].append(file)
+        titled[re.sub(_OCCASION, "", stem)].append(file)
+
+    def recordings_of(transcript: Held) -> set[str]:
+        stem = (body_of(transcript.record).name or "").rpartition(".")[0]
+        whole, bare = stem.casefold(), re.sub(rf"{_LOCALE}\Z", "", stem).casefold()
+        stems = {whole, bare, shorter := _LABEL.sub("", whole), _LABEL.sub("", shorter)}
+        # The title of a weekly meeting does not say which week is meant.
+        sole = titled[bare] if len(titled[bare]) == 1 else []
+        return {_name(file) for file in [file for name in stems for file in named[name]] or sole}
+
+    if is_transcript(held):
+        names = recordings_of(held)
+    else:
+        names = {_name(file) for file in near if is_transcript(file) and _name(held) in recordings_of(file)}
     # Of two files with one name, neither is known to be meant.
     uses = Counter(map(_name, near))
-    return [
-        one
-        for one in sorted(near, key=lambda one: (len(_name(one)), _name(one)))
-        if uses[_name(one)] == 1 == uses[_name(held)] and (_transcribes(one, held) or _transcribes(held, one))
-    ]
-
-
-def _transcribes(transcript: Held, recording: Held) -> bool:
-    if not (is_transcript(transcript) and is_recording(recording)):
-        return False
-    stem, name = _name(transcript).rpartition(".")[0], _name(recording)
-    stems = {stem, shorter := _LABEL.sub("", stem), _LABEL.sub("", shorter)}
-    return not stems.isdisjoint((name, name.rpartition(".")[0]))
+    return [file for file in near if _name(file) in names and uses[_name(file)] == 1 == uses[_name(held)]]
 
 
 def _name(held: Held) -> str:

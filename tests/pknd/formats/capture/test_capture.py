@@ -229,3 +229,19 @@ def test_a_type_is_told_without_opening_a_file_of_that_name(
     (tmp_path / "music.bin").write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
     monkeypatch.chdir(tmp_path)
     assert media_type(b"OggS\0\2" + bytes(64), "music.bin", whole=True) != "image/png"
+
+
+@pytest.mark.parametrize(
+    ("name", "head", "expected"),
+    [
+        ("memo.amr", b"#!AMR\n<\x91", "audio/amr"),
+        ("00001.MTS", (bytes(4) + b"G" + b"\xff" * 187) * 3, "video/mp2t"),
+        ("C0001.MP4", b"\0\0\0\x1cftypXAVC", "video/mp4"),
+        ("memo.m4a", b"\0\0\0\x18ftypmp42", "audio/mp4"),
+        ("old.mov", b"\0\0\1\0mdat", "video/quicktime"),
+        ("other.mp4", b"\7\7\7", "application/octet-stream"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_recordings_of_phones_and_cameras_get_their_type(name: str, head: bytes, expected: str) -> None:
+    assert media_type(head + bytes(99), name, whole=True) == expected

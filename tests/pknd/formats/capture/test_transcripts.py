@@ -123,3 +123,22 @@ def test_an_old_excerpt_loses_its_times() -> None:
 def test_any_lines_are_read(lines: list[str]) -> None:
     if found := read_transcript("\n".join(["WEBVTT", *lines]), "text/plain"):
         assert found.seconds_at(len(found)) == found.paragraphs[-1].seconds
+
+
+def turns(*captions: str) -> list[tuple[str | None, str]]:
+    cues = "".join(f"\n00:{at:02}.000 --> 00:{at:02}.900\n{text}\n" for at, text in enumerate(captions))
+    transcript = read_transcript(f"WEBVTT\n{cues}", "text/plain")
+    assert transcript is not None
+    return [(paragraph.speaker, paragraph.text) for paragraph in transcript.paragraphs]
+
+
+def test_each_guest_of_a_meeting_keeps_their_words() -> None:
+    names = ("Anna Berg", "Costa, Bruno (he/him)", "Jan van der Meer", "+1 555 0100", "dario", "Eva [Sales]")
+    assert turns(*(f"{name}: I say\nonly this: no" for name in names[:2])) == [
+        (name, "I say only this: no") for name in names[:2]
+    ]
+    assert turns(*(f"{name}: Yes." for name in names)) == [(name, "Yes.") for name in names]
+
+
+def test_a_line_break_divides_no_chinese_phrase() -> None:
+    assert turns("我们推迟\n发布", "日期 until\nMay") == [(None, "我们推迟发布日期 until May")]

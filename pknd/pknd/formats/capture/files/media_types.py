@@ -23,8 +23,19 @@ _SHORT_SIGNATURES = (
     (rb"BM.{4}\0{4}", "image/bmp"),
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
 )
-_MP3_FRAME = re.compile(rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]")
-"""A file without tags begins so. puremagic lacks the low sample rates, which speech often has."""
+BOXES = rb".{4}(?:ftyp|moov|mdat|wide|free|skip)"
+"""The beginning of MP4 of any maker's brand, and of QuickTime from before brands."""
+RECORDINGS = {
+    ".mp3": (rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]", "audio/mpeg"),
+    ".aac": (rb"\xff[\xf0\xf1\xf8\xf9]", "audio/aac"),
+    ".mov": (BOXES, "video/quicktime"),
+    ".3gp": (BOXES, "video/3gpp"),
+    **dict.fromkeys((".amr", ".awb"), (rb"#!AMR", "audio/amr")),
+    **dict.fromkeys((".m4a", ".m4b"), (BOXES, "audio/mp4")),
+    **dict.fromkeys((".mp4", ".m4v"), (BOXES, "video/mp4")),
+    **dict.fromkeys((".mts", ".m2ts", ".ts"), (rb"(?:G.{187}){3}|(?:.{4}G.{187}){3}", "video/mp2t")),
+}
+"""The beginning and type of recordings that puremagic misses, or takes for films, by their suffix."""
 _OFFICE_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
 _TEXT_CONTROLS = frozenset(b"\t\n\f\r\x1b")
@@ -109,8 +120,13 @@ def media_type(head: bytes, name: str, *, whole: bool) -> str:
     known = _by_signature(head, name)
     if known in DOCUMENT_BY_TYPE and head.startswith(b"PK"):
         return _zip_type(head)
-    if known == PLAIN_BYTES and suffix_of(name) == ".mp3" and _MP3_FRAME.match(head):
-        return "audio/mpeg"
+    begins, played = RECORDINGS.get(suffix_of(name), (b"", ""))
+    if (
+        played
+        and not known.startswith(("audio/", played.partition("/")[0]))
+        and re.match(begins, head, re.DOTALL)
+    ):
+        return played
     if known == PLAIN_BYTES:
         return next((kind for mark, kind in _SHORT_SIGNATURES if re.match(mark, head, re.DOTALL)), known)
     return known

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.text.passages import UNSPACED
 from pknd.formats.capture.syntax.entities import unescape
 
 _PARAGRAPH_SECONDS, _MOST_SECONDS = 20, 30
@@ -34,6 +35,10 @@ _TAG = re.compile(
 )
 _BREAK = re.compile(r"<br ?/?>|\\N")
 _NAMED = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
+_LABELLED = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
+"""Any name that a meeting's guest may have, such as "Costa, Bruno (he/him)" or a phone number."""
+_LABELLED_SHARE = 0.8
+_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\n(?=[{UNSPACED}])")
 _NAME_WORDS = 4
 _LEAST_TURNS = 3
 _MOST_ROLLING = 4
@@ -120,8 +125,8 @@ def _cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
         yield 3600 * h + 60 * m + s, 3600 * end_h + 60 * end_m + end_s, own
 
 
-def _spoken_lines(source: str) -> Iterator[Paragraph]:
-    """Yield the lines of all cues without markup. Rolling captions repeat lines, which are left out."""
+def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
+    """Yield the lines of each cue without markup. Rolling captions repeat lines, which are left out."""
     before, ended = list[Paragraph](), 0
     for start, end, lines in _cues(source):
         shown, voice = [], None
@@ -133,7 +138,8 @@ def _spoken_lines(source: str) -> Iterator[Paragraph]:
                     shown.append(Paragraph(0, words, voice))
         sizes = range(min(len(before), len(shown), _MOST_ROLLING), 0, -1) if start <= ended else ()
         repeated = next((size for size in sizes if before[-size:] == shown[:size]), 0)
-        yield from (one._replace(seconds=start) for one in shown[repeated:])
+        if shown[repeated:]:
+            yield [line._replace(seconds=start) for line in shown[repeated:]]
         before, ended = shown, end
 
 
@@ -141,18 +147,23 @@ def _unescaped(text: str) -> str:
     return " ".join(unescape(text).split())
 
 
-def _with_names(lines: list[Paragraph]) -> Iterator[Paragraph]:
+def _with_names(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
     """Take "Anna: " at the start of a line for its speaker, if it recurs or has capitals like a name.
 
-    One "Listen: " among lines without names is speech.
+    One "Listen: " among lines without names is speech. If nearly every cue has a label, each is a speaker.
     """
-    named = [None if line.speaker else _NAMED.match(line.text) for line in lines]
+    lines = [line for cue in cues for line in cue]
+    labels = {line: label for line, *_ in cues if not line.speaker and (label := _LABELLED.match(line.text))}
+    if len(labels) < max(_LABELLED_SHARE * len(cues), 2):
+        labels = {}
+    named = [None if line.speaker else labels.get(line) or _NAMED.match(line.text) for line in lines]
     counts = Counter(found[1] for found in named if found)
     has_names = any(named[:1]) or max(counts.values(), default=0) > 1
     for line, found in zip(lines, named, strict=True):
         words = found[1].split() if found else []
+        small = sum(word[0].islower() for word in words)
         is_like_name = (
-            has_names and len(words) <= _NAME_WORDS and not any(word[0].islower() for word in words)
+            small < _NAME_WORDS if line in labels else has_names and len(words) <= _NAME_WORDS and not small
         )
         if found and (is_like_name or counts[found[1]] >= _LEAST_TURNS):
             yield Paragraph(line.seconds, line.text[found.end() :], found[1].strip())
@@ -168,9 +179,13 @@ def _paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
             most = _PARAGRAPH_SECONDS if _SENTENCE_END.search(words[-1][-2:]) else _MOST_SECONDS
             is_turn = line.speaker not in (None, first.speaker)
             if is_turn or not 0 <= line.seconds - first.seconds < most:
-                yield first._replace(text=" ".join(words))
+                yield first._replace(text=_joined(words))
                 words, number = [], number + 1
         first = first if words else line
         words.append(line.text)
     if words:
-        yield first._replace(text=" ".join(words))
+        yield first._replace(text=_joined(words))
+
+
+def _joined(lines: list[str]) -> str:
+    return _WITHIN_UNSPACED.sub("", "\n".join(lines)).replace("\n", " ")
