@@ -118,6 +118,8 @@ def print_added(app: App, added: AddedFeeds, *, is_list: bool) -> None:
             app.say(f"{harmless(one.title)} is feed {one.number}; {count(added.entries, 'entry', 'entries')}")
         for one in added.known:
             app.say(f"{harmless(one.title)} is feed {one.number} already")
+    if added.older:
+        app.note(f"pkn takes only the newest, and left out {count(added.older, 'entry', 'entries')}")
     for address in added.refused[:_MOST_SAID]:
         app.note(f"{address} is not a web address, so it was left out")
 

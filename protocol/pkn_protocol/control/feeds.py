@@ -91,12 +91,13 @@ class Feeds:
 @dataclass(frozen=True, slots=True)
 class AddedFeeds:
     """`known` were followed already. `refused` are addresses that are none. `entries` came at once; those of
-    a list of feeds come later."""
+    a list of feeds come later. `older` entries of the feed were left out."""
 
     added: tuple[Feed, ...]
     known: tuple[Feed, ...] = ()
     refused: tuple[str, ...] = ()
     entries: int = 0
+    older: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ from pknd.formats.http_client.failures import FetchError, broken, refused
 from pknd.formats.http_client.guard import Guard
 from pknd.formats.http_client.proxies import proxy_for
 from pknd.formats.http_client.ranges import OtherVersion, Sink, range_headers
-from pknd.formats.http_client.urls import redirect_target, web_address
+from pknd.formats.http_client.urls import redirect_target, web_address, with_login
 
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 _PERMANENT = frozenset({301, 308})
@@ -112,16 +112,18 @@ class HttpClient:
         validators: Validators = _NO_VALIDATORS,
         found_in: Place = Place.THIS_MACHINE,
         sink: Sink | None = None,
+        login: str | None = None,
     ) -> Answer:
         """Fetch an address that the user typed, or one that was found in a web page or feed of `found_in`.
 
         `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
         If it has a part of the body, only the rest is asked for.
+        `login` is an address whose password goes with each request to its own origin.
 
         Raises:
             FetchError: there is no usable answer.
         """
-        url = web_address(address)
+        url = with_login(web_address(address), login)
         guard = Guard(self._place_of, found_in, self.intranet())
         headers = {
             "User-Agent": self._agent,
@@ -135,9 +137,9 @@ class HttpClient:
         try:
             if sink is not None and (rest := range_headers(sink)):
                 with suppress(OtherVersion):
-                    return await self._follow(url, headers | rest, guard, types, limits, sink)
+                    return await self._follow(url, headers | rest, guard, types, limits, sink, login)
                 guard = Guard(self._place_of, found_in, self.intranet())
-            return await self._follow(url, headers, guard, types, limits, sink)
+            return await self._follow(url, headers, guard, types, limits, sink, login)
         except FetchError as error:
             error.is_private = guard.is_private
             raise
@@ -150,6 +152,7 @@ class HttpClient:
         types: Collection[str] | None,
         limits: Limits,
         sink: Sink | None,
+        login: str | None,
     ) -> Answer:
         """Follow redirects to an answer."""
         moved_to: URL | None = None
@@ -162,7 +165,7 @@ class HttpClient:
                         response = await self._request(stack, url, headers, guard)
                         if response.status not in _REDIRECTS or "Location" not in response.headers:
                             return await _read(response, guard, types, limits, moved_to, sink)
-                    url = redirect_target(url, response.headers["Location"])
+                    url = with_login(redirect_target(url, response.headers["Location"]), login)
                     is_moved = is_moved and response.status in _PERMANENT
                     moved_to = url if is_moved else moved_to
         except (aiohttp.ClientError, ValueError) as error:

@@ -39,6 +39,19 @@ def redirect_target(url: URL, location: str) -> URL:
     return target
 
 
+def with_login(url: URL, source: str | None) -> URL:
+    """Give an address the user name and password in `source`, if scheme, host and port are the same."""
+    own = web_address(source) if source else url
+    login, at, _ = own.raw_authority.rpartition("@")
+    if (
+        not at
+        or "@" in url.raw_authority
+        or (url.scheme, url.host, url.port) != (own.scheme, own.host, own.port)
+    ):
+        return url
+    return URL(str(url).replace("://", f"://{login}@", 1), encoded=True)
+
+
 def _resolved(base: URL, reference: str) -> URL | None:
     try:
         usual, parts = URL(reference), urlsplit(reference)

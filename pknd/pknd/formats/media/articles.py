@@ -21,6 +21,7 @@ _LEAST_CHARS = 20
 _CORE_SHARE = 0.8
 """The innermost element with this share of the text is the article."""
 _TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
+_SOURCES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
 _AROUND = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
     r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
@@ -38,6 +39,7 @@ def read_article(data: bytes, address: str) -> bytes:
     base = absolute(document.xpath("string(//base/@href)"), address) or address
     # The library finds the prose well, but drops many of the headings, links and blocks of code within it.
     prose = trafilatura.extract(deepcopy(document), include_comments=False) or ""
+    _reveal_media(document)
     lxml.etree.strip_elements(document, *UNSEEN, "svg", "select", "textarea", with_tail=False)
     weights = _prose_chars(document, letters := _letters(prose))
     if 2 * weights[document] <= len(letters) and len(_letters(document.text_content())) < len(letters):
@@ -53,6 +55,19 @@ def read_article(data: bytes, address: str) -> bytes:
     return packed(
         Facts(title=title, text=markdown_of(lxml.html.tostring(document, encoding="unicode"), base))
     )
+
+
+def _reveal_media(document: Element) -> None:
+    """Give pictures the address that a script would load, and turn frames into links."""
+    for element in document.iter("img", "iframe"):
+        # A set of sources has a size behind each address.
+        stated = (re.split(r"\s+[\d.]+[wx]\b|,\s", element.get(name, ""))[0] for name in _SOURCES)
+        source = next((url for url in stated if url and not url.startswith(("data:", "about:"))), None)
+        if source and element.get("width") not in ("0", "1"):
+            element.set("src", source)
+            if element.tag == "iframe":
+                element.tag, element.text, element[:] = "img", None, []
+                element.set("alt", element.get("title") or "Embedded page")
 
 
 def _letters(text: str | None) -> str:

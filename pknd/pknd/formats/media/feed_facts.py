@@ -10,6 +10,8 @@ from pkn_protocol.values import value_class
 
 MOST_ENTRIES = 100
 """Newest entries that are read of a feed. Some sites list all that they ever published."""
+MOST_EPISODES = 500
+"""The same for a podcast, whose old episodes are often listed nowhere else."""
 MOST_TEXT_CHARS = 256 * 1024
 """Longest text of an entry; a book in a feed is cut."""
 MOST_ENCLOSURES = 16
@@ -56,6 +58,9 @@ class FeedFacts:
     site: str = ""
     entries: tuple[FeedEntry, ...] = ()
     feeds: tuple[str, ...] = ()
+    older: int = 0
+    """The number of entries that were left out."""
+    moved_to: str = ""
 
 
 @value_class
@@ -82,8 +87,10 @@ def unpacked_feed(data: bytes) -> FeedFacts:
         _typed(given["is_feed"], bool),
         _typed(given["title"], str),
         _typed(given["site"], str),
-        tuple(_entry(one) for one in _listed(given["entries"], MOST_ENTRIES)),
+        tuple(_entry(one) for one in _listed(given["entries"], MOST_EPISODES)),
         _texts(given["feeds"]),
+        _typed(given["older"], int),
+        _typed(given["moved_to"], str),
     )
 
 

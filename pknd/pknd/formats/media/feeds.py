@@ -21,6 +21,7 @@ from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.feed_facts import (
     MOST_ENCLOSURES,
     MOST_ENTRIES,
+    MOST_EPISODES,
     MOST_TAGS,
     MOST_TEXT_CHARS,
     MOST_TRANSCRIPTS,
@@ -58,6 +59,7 @@ _MEDIA_TYPES = {
     ".m4v": "video/mp4",
 }
 _ENDS_READ = 2 * MOST_ENTRIES
+_EPISODE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MOST_DEPTH = 5_000
 _PLAYED = ("audio", "video")
 _MOST_FOUND = 10
@@ -78,9 +80,12 @@ def read_feed(data: bytes, address: str, media_type: str) -> bytes:
 def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if "html" in media_type and _FEED_BEGINS.search(data[:_HEAD_BYTES]) is None:
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
-    if len(entries_xml := data.split(b"</item>")) > 2 * _ENDS_READ:
+    entries_xml = data.split(b"</item>")
+    most = MOST_EPISODES if 2 * len(_EPISODE.findall(data)) > len(entries_xml) else MOST_ENTRIES
+    ends = max(_ENDS_READ, most + 1)
+    if skipped := len(entries_xml[ends:-ends]):
         # Thousands of entries would take too long, and the newest are at one end.
-        data = b"</item>".join(entries_xml[:_ENDS_READ] + entries_xml[-_ENDS_READ:])
+        data = b"</item>".join(entries_xml[:ends] + entries_xml[-ends:])
     _check_depth(data)
     data = _OF_MEDIA.sub(rb"<\1media\2\3>", data)
     data = _TRANSCRIPT.sub(_numbered, data)
@@ -91,14 +96,18 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if not read.get("version"):
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     base = absolute(read.feed.get("link"), address)
-    entries = _newest([(_stamp(one), one) for one in read.entries])
+    entries = _newest([(_stamp(one), one) for one in read.entries], most)
     left = _ALL_TEXT_CHARS
     found = []
     for time, one in entries:
         entry = _xml_entry(one, time, address, base or address, min(left, MOST_TEXT_CHARS))
         left -= len(entry.text)
         found.append(replace(entry, transcripts=_transcripts(one, read.feed.get("language") or "", address)))
-    return FeedFacts(True, _title(read.feed), base, tuple(found))
+    older, moved_to = (
+        skipped + len(read.entries) - len(found),
+        absolute(read.feed.get("itunes_new-feed-url"), address),
+    )
+    return FeedFacts(True, _title(read.feed), base, tuple(found), (), older, moved_to)
 
 
 def _xml_entry(one: Mapping[str, Any], time: int | None, address: str, base: str, most: int) -> FeedEntry:
@@ -181,7 +190,8 @@ def _json_feed(data: bytes, address: str) -> FeedFacts | None:
         True,
         _title(read),
         base,
-        tuple(_json_entry(one, time, base or address) for time, one in _newest(dated)),
+        tuple(_json_entry(one, time, base or address) for time, one in _newest(dated, MOST_ENTRIES)),
+        older=len(dated[MOST_ENTRIES:]),
     )
 
 
@@ -255,11 +265,11 @@ def _check_depth(data: bytes) -> None:
                 raise ValueError("its tags are nested too deeply")
 
 
-def _newest(entries: Sequence[tuple[int | None, Any]]) -> list[tuple[int | None, Any]]:
+def _newest(entries: Sequence[tuple[int | None, Any]], most: int) -> list[tuple[int | None, Any]]:
     """Put the newest first. Without dates the order of the feed counts, which is mostly the same."""
     if all(time is not None for time, _ in entries):
         entries = sorted(entries, key=lambda entry: entry[0] or 0, reverse=True)
-    return list(entries[:MOST_ENTRIES])
+    return list(entries[:most])
 
 
 def _stamp(one: Mapping[str, Any]) -> int | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sqlite3
 from collections.abc import AsyncGenerator
 from dataclasses import replace
@@ -19,6 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
+from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.transcripts import read_transcript
@@ -47,6 +49,7 @@ _MOST_TRIES = 4
 """Connections for one request. A further one follows only if the last has brought more of the file."""
 _PROGRESS_SECONDS = 0.25
 _SUFFIX_CHARS = 6
+_PLAYED = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
 
 
 @value_class
@@ -58,6 +61,7 @@ class _Wanted:
     enclosure: StoredEnclosure | None  # None if only the transcript is wanted
     transcripts: list[str]
     found_in: Place
+    feed_url: str | None
     earlier: Record | None
     earlier_transcript: Record | None
 
@@ -122,27 +126,36 @@ class Enclosures:
         self._file = file = await asyncio.to_thread(PartialFile, path, self._publisher.check_bytes)
         try:
             try:
-                media_type = await self._receive(enclosure.url, wanted.found_in, file)
+                media_type = await self._receive(enclosure.url, wanted, file)
             finally:
                 await asyncio.to_thread(file.close)
-            if media_type == "text/html" or not file.received:
+            captured = (
+                await asyncio.to_thread(capture_file, path)
+                if file.received and media_type != "text/html"
+                else None
+            )
+            if captured and captured.media_type == PLAIN_BYTES:
+                stated = filter(_PLAYED.fullmatch, (media_type, enclosure.media_type))
+                captured = replace(captured, media_type=next(stated, PLAIN_BYTES))
+            if captured is None or _is_mistaken(captured.media_type, enclosure):
                 problem = f"{url.host} did not send the recording"
                 raise DomainError(ErrorCode.NOT_CAPTURED, problem, "open its link in a browser")
-            captured = replace(await asyncio.to_thread(capture_file, path), is_copied=True)
+            captured = replace(captured, is_copied=True)
             return await self._publish(wanted, captured, wanted.title, _file_name(enclosure))
         finally:
             if file.version is None or not 0 < file.received < file.version.size:
                 await asyncio.to_thread(file.discard)
 
-    async def _receive(self, url: str, found_in: Place, file: PartialFile) -> str:
+    async def _receive(self, url: str, wanted: _Wanted, file: PartialFile) -> str:
         """Fill a file, and return the media type that its server states."""
         tries = 0
         while True:
             before, tries = file.received, tries + 1
             try:
-                return (
-                    await self._client.fetch(url, limits=_LIMITS, found_in=found_in, sink=file)
-                ).media_type
+                answer = await self._client.fetch(
+                    url, limits=_LIMITS, found_in=wanted.found_in, sink=file, login=wanted.feed_url
+                )
+                return answer.media_type
             except FetchError as error:
                 if file.version is None or not file.received or error.code == ErrorCode.TOO_LARGE:
                     raise
@@ -157,7 +170,9 @@ class Enclosures:
         problem = DomainError(ErrorCode.CONFLICT, f'the feed has no .vtt or .srt transcript of "{title}"')
         for url in wanted.transcripts:
             try:
-                answer = await self._client.fetch(url, limits=_TRANSCRIPT_LIMITS, found_in=wanted.found_in)
+                answer = await self._client.fetch(
+                    url, limits=_TRANSCRIPT_LIMITS, found_in=wanted.found_in, login=wanted.feed_url
+                )
             except DomainError as error:
                 problem = error
                 continue
@@ -177,6 +192,12 @@ class Enclosures:
         draft = UnsignedVersion(captured, PRIVATE, expires=wanted.entry.expires)
         [made] = await self._publisher.publish([draft.stating(links=(wanted.entry.item_id,))])
         return made.record
+
+
+def _is_mistaken(media_type: str, enclosure: StoredEnclosure) -> bool:
+    """Tell whether something else came in place of a recording, such as a server's error in JSON."""
+    is_other = media_type.startswith("text/") or media_type.endswith(("json", "xml", PLAIN_BYTES))
+    return is_other and _PLAYED.fullmatch(enclosure.media_type) is not None
 
 
 def _file_name(enclosure: StoredEnclosure) -> str:
@@ -202,10 +223,22 @@ def _wanted(db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[st
         suffix = "" if len(found) == 1 else f" ({number})"
         title, name = title + suffix, _file_name(enclosure)
         files = ((one.record, body_of(one.record)) for one in downloads)
+        files = (
+            (file, item)
+            for file, item in files
+            if item.payload and not _is_mistaken(item.payload.type, enclosure)
+        )
         earlier = next(
             (one for one, item in files if item.name == name and item.title.endswith(suffix)), None
         )
     transcript = next((one.record for one in downloads if is_transcript(one)), None)
     return _Wanted(
-        entry, title, enclosure, transcript_addresses(db, entry.item_id), place, earlier, transcript
+        entry,
+        title,
+        enclosure,
+        transcript_addresses(db, entry.item_id),
+        place,
+        feed.url if feed else None,
+        earlier,
+        transcript,
     )

@@ -18,7 +18,7 @@ from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
-from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
+from pknd.formats.media.feed_facts import MOST_ENTRIES, Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import Made, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
@@ -85,6 +85,8 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     enclosures = []
     title = clipped(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
     listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
+    # Old episodes come when a show is added. Later they would be false news.
+    old = set(facts.entries[MOST_ENTRIES:] if before else ())
     for guid, (one, last) in listed.items():
         address, digest = one.address, one.digest
         same = elsewhere.get(address or b"")
@@ -104,6 +106,8 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         if last is not None and last.digest != digest and is_unchanged(db, one, last):
             digest = last.digest
         stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
+        if last is None and one.entry in old:
+            continue
         if last is None:
             draft = UnsignedVersion(one.captured, PRIVATE, expires=stored.expires)
         elif (

@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.urls import web_address
+from pknd.formats.http_client.urls import web_address, with_login
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.publishing.publisher import Publisher
@@ -144,6 +144,8 @@ class Refresher:
                 f"there is no feed at {address}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
+        if facts.moved_to:
+            answer, facts = await self._after_move(StoredFeed(0, url), answer, facts)
         # The target of a temporary redirect may work only for minutes.
         return _with_marks(StoredFeed(0, answer.moved_to or url), answer), facts
 
@@ -179,6 +181,8 @@ class Refresher:
             feed = replace(feed, etag=None, modified=None)
         try:
             answer, facts = await self._fetched(feed, Place.THIS_MACHINE)
+            if facts is not None and facts.moved_to:
+                answer, facts = await self._after_move(feed, answer, facts)
             if facts is None and answer.data is not None:
                 raise NoFeed(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
             if facts is not None and not facts.is_feed:
@@ -194,7 +198,7 @@ class Refresher:
         if (moved := answer.moved_to) is not None and not await self._env.store.read(
             lambda db: feed_at(db, moved)
         ):
-            log.event("feeds.moved", feed=feed.number, url=moved)
+            log.event("feeds.moved", feed=feed.number, host=_host(moved))
             after = replace(after, url=moved)
         if facts is not None:
             after = replace(after, title=after.title or facts.title, site=facts.site or after.site)
@@ -214,10 +218,39 @@ class Refresher:
             after, problem=problem, paused_until=self._env.now() + retry_after * 1000 if retry_after else 0
         )
 
+    async def _after_move(
+        self, feed: StoredFeed, answer: Answer, facts: FeedFacts
+    ) -> tuple[Answer, FeedFacts]:
+        """Follow `itunes:new-feed-url`, if the show goes on there. Many feeds name themselves in it."""
+        own = {_without_secrets(feed.url), _without_secrets(answer.address)}
+        try:
+            if _without_secrets(facts.moved_to) in own:
+                return answer, facts
+            url = str(with_login(web_address(facts.moved_to), feed.url))
+            there, new = await self._fetched(StoredFeed(0, url), answer.place)
+            if (
+                new is None
+                or not new.entries
+                or not own.isdisjoint(map(_without_secrets, (there.address, new.moved_to or url)))
+            ):
+                return answer, facts
+        except FetchError as error:
+            log.event("feeds.not_moved", feed=feed.number, error=error.message)
+            # "Not modified" would prevent the next try.
+            return replace(answer, validators=Validators()), facts
+        # An abandoned address has fallen behind.
+        if facts.entries and (new.entries[0].time or 0) < (facts.entries[0].time or 0):
+            return replace(answer, validators=Validators()), facts
+        return replace(there, moved_to=there.moved_to or url), new
+
     async def _fetched(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
         answer = await self._client.fetch(
-            feed.url, limits=LIMITS, validators=Validators(feed.etag, feed.modified), found_in=found_in
+            feed.url,
+            limits=LIMITS,
+            validators=Validators(feed.etag, feed.modified),
+            found_in=found_in,
+            login=feed.url,
         )
         if answer.data is None:
             return answer, None
@@ -237,6 +270,11 @@ def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
 
 def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:
     return replace(feed, etag=answer.validators.etag, modified=answer.validators.last_modified)
+
+
+def _without_secrets(url: str) -> str:
+    """A subscriber's feed may name itself without the password or token."""
+    return str(web_address(url).with_user(None).with_query(None))
 
 
 def _host(url: str) -> str:

@@ -120,7 +120,7 @@ class FeedService:
             return AddedFeeds((), (await self._told(feed),))
         await self._refresher.take(feed, facts)
         told = await self._told(feed)
-        return AddedFeeds((told,), entries=told.entries)
+        return AddedFeeds((told,), entries=told.entries, older=facts.older)
 
     async def feeds(self) -> Feeds:
         """List the feeds by title."""

@@ -259,3 +259,59 @@ def test_only_times_in_prose_are_links() -> None:
     assert with_time_links(plain, None) == plain
     linked = with_time_links("<li>(1:02:09) 75:00.</li>", None)
     assert linked == '<li>(<a href="#t=3729">1:02:09</a>) <a href="#t=4500">75:00</a>.</li>'
+
+
+async def test_a_feeds_password_goes_only_to_its_own_origin(anna: Inside, site: Site) -> None:
+    async with serving() as other:
+        other.answers = {"/1.wav": told(SOUND, kind="audio/wav")}
+        site.answers = {
+            "/": feed(TRANSCRIPTS),
+            "/1": told(VTT.encode()),
+            "/1.wav": told(b"", f"Location: {site.url('/2.wav')}", status="302 Found"),
+            "/2.wav": told(b"", f"Location: {other.url('/1.wav')}", status="302 Found"),
+        }
+        await anna.daemon.transfer.feeds.add(
+            AddFeedRequest(site.url("/").replace("://", "://ann:se%40cret@"))
+        )
+        item = (await anna.daemon.transfer.feeds.entries(EntryFilter())).entries[0].item.item
+        assert (await download(anna.daemon, item)).size == len(SOUND)
+        assert ["Basic YW5uOnNlQGNyZXQ=" in request for request in site.requests] == [True] * 4
+        assert ["Authorization" in request for request in other.requests] == [False]
+
+
+async def test_an_error_is_no_recording_and_a_stated_type_names_unknown_bytes(
+    anna: Inside, site: Site
+) -> None:
+    item = await follow(anna.daemon, site)
+    site.answers["/1.wav"] = told(b'{"error": "expired"}', kind="application/json")
+    with pytest.raises(DomainError, match="did not send the recording"):
+        await download(anna.daemon, item)
+    site.answers["/1.wav"] = told(b"\xff\xf3" + bytes(range(256)), kind="audio/mpeg")
+    assert (await seen(anna.daemon, (await download(anna.daemon, item)).item)).media_type == "audio/mpeg"
+
+
+async def test_a_show_moves_once_its_new_address_has_caught_up(anna: Inside, site: Site) -> None:
+    def show(path: str, *numbers: int) -> bytes:
+        return told(rss(f"<itunes:new-feed-url>{site.url(path)}</itunes:new-feed-url>", *map(entry, numbers)))
+
+    await follow(anna.daemon, site)
+    site.answers["/"] = show("/new", 1, 2)
+    for answer, path in (
+        (told(b"", status="404 No"), "/"),
+        (show("/new", 1), "/"),
+        (show("/", 1, 2), "/"),
+        (show("/new", 1, 2, 3), "/new"),
+    ):
+        site.answers["/new"] = answer
+        await refreshed(anna.daemon)
+        [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+        assert followed.url == site.url(path)
+    assert followed.entries == 3
+
+
+@pytest.mark.slow
+async def test_a_show_comes_with_its_old_episodes_and_counts_the_rest(anna: Inside, site: Site) -> None:
+    episodes = (entry(number, more=ENCLOSURE.replace("1", str(number))) for number in range(1100))
+    site.answers["/"] = told(rss(*episodes))
+    added = await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/")))
+    assert (added.entries, added.older) == (500, 600)
