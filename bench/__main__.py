@@ -46,6 +46,7 @@ BY_NAME = (
     "sections",
     "simulation",
     "team_idle",
+    "true_words",
 )
 _MOST_SECONDS, _CLEANING_SECONDS = 600, 30
 """A benchmark of `make bench` that hangs is ended. One that was named may take any time."""

@@ -783,7 +783,11 @@ CREATE TABLE recognition (
     record INTEGER PRIMARY KEY REFERENCES record ON DELETE CASCADE,
     kind TEXT,
     is_done INTEGER NOT NULL DEFAULT 0,
-    problem TEXT
+    problem TEXT,
+    no_words TEXT,
+    asked INTEGER NOT NULL DEFAULT 0,
+    is_offered INTEGER NOT NULL DEFAULT 0,
+    agreed BLOB
 );
 
 CREATE TABLE recomputation (

@@ -28,7 +28,7 @@ from tests.support.sizes import sizes
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 OPENAPI = json.loads((DOCS / "openapi.json").read_text("utf-8"))
 MAY_REFUSE = """
-POST:circles/{circle}/add POST:circles/{circle}/accept POST:circles/{circle}/leave
+POST:circles/{circle}/add POST:circles/{circle}/accept POST:circles/{circle}/leave POST:recognition/again
 POST:circles/{circle}/continue POST:tree/move GET:comments/{comment} POST:comments/{comment}/decline
 POST:devices/{device}/remove PUT:devices/{device}/name POST:feeds POST:feeds/download POST:folders
 POST:circles/{circle}/mailbox/guests PUT:circles/{circle}/searches

@@ -58,6 +58,22 @@ def files() -> dict[str, object]:
             False,
         ),
         (
+            "a further reading outranks a later time",
+            [last, _part(1, "[0:56] Buy", start=55, end=70, at=[56], last=True, reading=2, gaps=True)],
+            {56: "Buy"},
+            True,
+        ),
+        (
+            "a reading that missed an erasure counts nowhere",
+            [
+                _part(1, r"[0:00] \[erased\]", start=0, end=55, at=[0], cleaned=1, reading=1),
+                last,
+                _part(3, "[0:55] Secret", start=0, end=70, at=[55], last=True, reading=2),
+            ],
+            {0: "[erased]", 55: "Bye"},
+            True,
+        ),
+        (
             "more paragraphs than positions",
             [_part(1, "[0:00] A", "[0:01] B", start=0, end=9, at=[0])],
             {},

@@ -1,20 +1,23 @@
-"""`pkn config`: list, get, set, unset."""
+"""`pkn config`: list, get, set, unset, recognise-again."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import NotRunning
+from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import wait_for_model
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import clip, columns
+from pkn_cli.output.terminal import can_ask, clip, columns
 from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.routes import Route
@@ -93,6 +96,37 @@ def unset_setting(app: App, key: str) -> None:
     _show_changed(app, *_ask(app, UNSET_SETTING, "unset", key))
 
 
+@config.command(
+    "recognise-again",
+    prints="the number of files that will be recognised again.",
+    examples=["pkn config recognise-again", "pkn config recognise-again letter.pdf"],
+)
+@click.argument("item", required=False)
+@click.option("--all", "everything", is_flag=True, help="All files that this machine recognises.")
+@click.option("--decline", is_flag=True, help="Keep the words as they are, and end the offer in pkn status.")
+@options.yes("Also files that are older than an erasure of words in their team.")
+def recognise_again(app: App, item: str | None, everything: bool, decline: bool, yes: bool) -> None:
+    """Recognise scans and recordings again.
+
+    Without ITEM or --all, it takes the files that were read with another language, model or version of pkn.
+    Corrections stay. A file in which an admin has erased words is never recognised again.
+    """
+    if item and everything:
+        raise click.UsageError("give either ITEM or --all")
+    done = app.answer(recognition.AGAIN, request := recognition.AgainRequest(item, everything, decline, yes))
+    files, notes = done.files, done.notes
+    if done.warning and can_ask() and not app.json:
+        app.warn(done.warning)
+        if click.confirm("Recognise these again?", err=True):
+            done = app.answer(recognition.AGAIN, replace(request, confirmed=True))
+            files, notes = done.files + (0 if everything else files), (*notes, *done.notes)
+    elif done.warning:
+        app.warn(f"{done.warning}. To recognise these files too, add --yes")
+    app.say(f"{count(files, 'file')} will be recognised again")
+    for note in dict.fromkeys(notes):
+        app.note(note)
+
+
 def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonObject, bool]:
     """Ask the daemon, or the settings file if none runs. Return the reply, and whether a daemon runs."""
     try:
@@ -112,5 +146,7 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
         wait_for_model(app)
     if setting.key == "recognise" and setting.value != recognition.OFF:
         app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
+    if setting.key in ("scan_languages", "speech_model"):
+        app.note(f"earlier files keep their words; to read them again: {typed('config recognise-again')}")
     if setting.needs_restart and running:
         app.note(f"the new value applies from the next start on: {typed('down')}, then {typed('up')}")

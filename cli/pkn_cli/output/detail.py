@@ -70,6 +70,13 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
         yield from ("", dim("Recognised words:"), *_spoken_lines(item.heard))
     if item.recognised:
         yield from ("", dim("(a program recognised words in this file, so some may be wrong)"))
+    if (outcome := item.recognition) and outcome.reason:
+        what = (
+            "has no words"
+            if outcome.result == "no-words"
+            else "could not be read" + " whole" * item.recognised
+        )
+        yield from ("", dim(f"(this file {what}: {harmless(outcome.reason)})"))
     if item.text_state is TextState.CUT:
         yield ""
         yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pkn_cli.context import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import item_ref
@@ -14,6 +15,9 @@ def recognition_line(state: RecognitionState | None) -> str:
     if state is None or state.setting == OFF:
         return ""
     parts = [harmless(state.setting), f"{state.done:,} of {count(state.total, 'file')} done"]
+    if state.empty or state.failures:
+        read = state.done - state.empty - state.failures
+        parts[-1] += f" ({read:,} read, {state.empty:,} without words, {state.failures:,} could not be read)"
     if state.downloaded:
         parts.append(f"downloading the model, {size(state.downloaded)} so far")
     elif state.title is not None:
@@ -30,3 +34,8 @@ def failure_lines(state: RecognitionState | None) -> Iterator[str]:
         yield harmless(f"{file.title} ({item_ref(file.item)}) lacks recognised words: {file.problem}")
     if state and state.failures > len(state.failed):
         yield f"{count(state.failures - len(state.failed), 'more file')} with missing words"
+    if state and state.offered:
+        yield (
+            f"a new language, model or version may read {count(state.offered, 'file')} better:"
+            f" run {typed('config recognise-again')}, or add --decline"
+        )

@@ -23,6 +23,7 @@ class Problem(StrEnum):
 
 SCANS = frozenset({Problem.SCAN, Problem.SCANNED_PAGES})
 """The problems that recognition solves."""
+GAPS = "a part of it is illegible or damaged"
 
 
 def missing_text(problem: Problem | None, *, in_part: bool) -> str | None:

@@ -10,6 +10,7 @@ from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
+from pkn_protocol.control.recognition import RecognitionOutcome
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
@@ -431,6 +432,7 @@ class ItemDetail:
     """A program has recognised words in the file. They are in `heard`, or in `document_text` and `spoken`."""
     heard: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
     """The recognised words of a recording whose `spoken` words are those of a transcript."""
+    recognition: RecognitionOutcome | None = field(default=None, kw_only=True)
     may_correct: bool = field(default=False, kw_only=True)
 
     def for_editor(self) -> ItemDetail:

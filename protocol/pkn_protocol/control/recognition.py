@@ -7,6 +7,7 @@ from pkn_protocol.values import dataclass
 
 OFF, MINE, TEAM = "off", "mine", "team"
 """The values of the setting `recognise`."""
+READ, NO_WORDS, UNREADABLE = "read", "no-words", "unreadable"
 MODEL_BYTES = {"tiny": 153_544_121, "base": 292_886_385, "small": 969_477_513}
 """Size of the download of each model that the setting `speech_model` can name."""
 READERS = "everybody who can read a file also gets its words, and can search them"
@@ -33,6 +34,7 @@ class RecognitionState:
 
     `title` names the file in progress, of which `percent` is done if its length is known. `downloaded` counts
     the model's bytes during a download. `failed` has the latest of `failures` files that lack some words.
+    Of those done, `empty` have no words. `offered` were read with another language, model or release.
     """
 
     setting: str
@@ -45,6 +47,35 @@ class RecognitionState:
     obstacles: tuple[Obstacle, ...] = ()
     failures: int = 0
     failed: tuple[UnrecognisedFile, ...] = ()
+    empty: int = 0
+    offered: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class RecognitionOutcome:
+    """`result` is "read", "no-words" or "unreadable", wholly or in part. The last two have a `reason`."""
+
+    result: str
+    reason: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class AgainRequest:
+    """Recognise an `item` again, or `all` files, or else the offered ones. `decline` only ends the offer."""
+
+    item: str | None = None
+    all: bool = False
+    decline: bool = False
+    confirmed: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class AgainQueued:
+    """`files` are queued. `warning` names further ones that need the same request with `confirmed`."""
+
+    files: int
+    notes: tuple[str, ...] = ()
+    warning: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,3 +95,4 @@ class Corrected:
 CORRECT = Route(
     "POST /v1/items/{item}/corrections", CorrectRequest, Corrected, "Correct a file's recognised words"
 )
+AGAIN = Route("POST /v1/recognition/again", AgainRequest, AgainQueued, "Recognise files again")

@@ -32,6 +32,7 @@ _MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
 _ESCAPED = re.compile(r"\\(.)")
 _CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
 _START, _END = attrgetter("start"), attrgetter("end")
+_RANK = attrgetter("cleaned", "edits", "reading")
 
 
 class Paragraph(NamedTuple):
@@ -50,6 +51,8 @@ class Part:
     edits: int = 0
     cleaned: int = 0
     id: Cid | None = None
+    reading: int = 0
+    has_gaps: bool = False
 
     def clipped(self, start: int, end: int) -> Part:
         within = tuple(one for one in self.paragraphs if start <= one.position < end)
@@ -62,6 +65,18 @@ class Recognised:
     """The stretches of parts that count for one file, in order. They do not overlap."""
 
     parts: tuple[Part, ...] = ()
+    late: tuple[Part, ...] = ()
+    """The parts of readings that missed an erasure."""
+    replaced: tuple[Part, ...] = ()
+    """All parts that count nowhere."""
+
+    @property
+    def reading(self) -> int:
+        return max([1, *(part.reading for part in self.parts)])
+
+    @property
+    def has_gaps(self) -> bool:
+        return any(part.has_gaps for part in self.parts)
 
     @property
     def paragraphs(self) -> list[Paragraph]:
@@ -120,14 +135,17 @@ def read_part(record: Record) -> Part | None:
         end = fields.integer("end", start + 1, MOST_POSITION)
         stated = checked_list(fields.take("at") or [], "at", len(lines), len(lines))
         positions = [checked_integer(one, "at", start, end - 1) for one in stated]
-        edits, cleaned = (fields.optional_integer(name, 1, TIME_MOST) or 0 for name in ("edits", "cleaned"))
+        edits, cleaned, reading = (
+            fields.optional_integer(name, 1, TIME_MOST) or 0 for name in ("edits", "cleaned", "reading")
+        )
     except BadField:
         return None
     if any(one >= later for one, later in pairwise(positions)):
         return None
     texts = (one_line(_ESCAPED.sub(r"\1", line.partition("] ")[2])) for line in lines)
     paragraphs = tuple(Paragraph(*pair) for pair in zip(positions, texts, strict=True) if pair[1])
-    return Part(start, end, paragraphs, fields.take("last") is True, edits, cleaned, record.id)
+    is_last, has_gaps = fields.take("last") is True, fields.take("gaps") is True
+    return Part(start, end, paragraphs, is_last, edits, cleaned, record.id, reading, has_gaps)
 
 
 def write_part(version: Record, part: Part) -> tuple[Comment, dict[str, Value]]:
@@ -138,6 +156,8 @@ def write_part(version: Record, part: Part) -> tuple[Comment, dict[str, Value]]:
         "last": part.is_last,
         "edits": min(part.edits, TIME_MOST),
         "cleaned": min(part.cleaned, TIME_MOST),
+        "reading": min(part.reading, TIME_MOST),
+        "gaps": part.has_gaps,
     }
     fields = {name: value for name, value in optional.items() if value}
     return Comment(version.id, text, mark=MARK), {"start": part.start, "end": part.end, **fields}
@@ -158,9 +178,13 @@ def fitting(part: Part, kind: str | None) -> Iterator[Part]:
 
 def counting(parts: Iterable[tuple[int, Part]]) -> Recognised:
     """Give each position to the best of some parts, each with the time of its record."""
-    ranked = sorted(parts, key=lambda one: (one[1].cleaned, one[1].edits, one[0], one[1].id), reverse=True)
-    taken = list[Part]()
+    ranked = sorted(parts, key=lambda timed: (*_RANK(timed[1]), timed[0], timed[1].id), reverse=True)
+    searched = min((part.reading for _, part in ranked if part.cleaned and part.reading), default=TIME_MOST)
+    taken, late = list[Part](), list[Part]()
     for _, part in ranked:
+        if part.reading > searched and not part.cleaned:
+            late.append(part)
+            continue
         first = bisect_right(taken, part.start, key=_END)
         last = bisect_left(taken, part.end, key=_START)
         better = taken[first:last]
@@ -168,7 +192,8 @@ def counting(parts: Iterable[tuple[int, Part]]) -> Recognised:
         taken[first:last] = sorted(
             (*better, *(part.clipped(*gap) for gap in gaps if gap[0] < gap[1])), key=_START
         )
-    return Recognised(tuple(taken))
+    ids = {part.id for part in taken}
+    return Recognised(tuple(taken), tuple(late), tuple(part for _, part in ranked if part.id not in ids))
 
 
 def _shortened(paragraph: Paragraph) -> Paragraph:

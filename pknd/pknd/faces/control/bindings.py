@@ -205,6 +205,7 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.RATE, lambda ref, asked: to.library.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.library.remarks.rate(ref, None))
     bind(remarks.TAG, to.library.remarks.tag)
+    bind(recognition.AGAIN, to.library.recognition.again)
     bind(recognition.CORRECT, to.library.corrections.correct)
     bind(remarks.SHARE, to.finding.referrals.share)
 

@@ -102,7 +102,7 @@ def _media_answers() -> _Answers:
         "picture": lambda file, asked: picture_in(file, asked["name"]),
         "small": lambda file, asked: small_picture(file, asked["type"], asked["most"]),
         "scanned": lambda file, asked: scanned_pages(file, asked["type"]),
-        "pixels": lambda file, asked: pixels(file, asked["type"], asked["page"]),
+        "pixels": lambda file, asked: pixels(file, asked["type"], *asked["page"]),
     }
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 from collections.abc import Callable
+from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
@@ -32,6 +33,13 @@ _OTHERS = frozenset({PDF, "application/ogg"})
 def is_medium(media_type: str) -> bool:
     """Tell whether a file of this type states a size, a duration or a number of PDF pages."""
     return (media_type.startswith(_KINDS) and media_type != "image/svg+xml") or media_type in _OTHERS
+
+
+class Pixels(NamedTuple):
+    width: int
+    height: int
+    grey: bytes
+    typed: str
 
 
 class MediaReader:
@@ -82,13 +90,13 @@ class MediaReader:
         answer = self.ask({"do": "scanned", "type": media_type, "size": size}, read, size)
         return [number for number, is_so in enumerate(answer[:_MOST_PAGES], 1) if is_so] if answer else None
 
-    def pixels(self, media_type: str, read: Read, size: int, page: int) -> tuple[int, int, bytes] | None:
-        """Read a page's width, height and grey pixels; None if that fails. Blocking, for a thread."""
+    def pixels(self, media_type: str, read: Read, size: int, *page: float) -> Pixels | None:
+        """Draw a page as `scans.pixels` does; None if that fails. Blocking, for a thread."""
         answer = self.ask({"do": "pixels", "type": media_type, "size": size, "page": page}, read, size) or b""
         width, height = SIDES.unpack_from(answer.ljust(SIDES.size, b"\0"))
-        return (
-            (width, height, answer[SIDES.size :]) if 0 < width * height == len(answer) - SIDES.size else None
-        )
+        if not SIDES.size < (end := SIDES.size + width * height) <= len(answer):
+            return None
+        return Pixels(width, height, answer[SIDES.size : end], answer[end:].decode(errors="replace"))
 
     def close(self) -> None:
         """End the process; who waits for it gets nothing."""

@@ -21,13 +21,13 @@ _SECONDS = 600.0
 """For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
 LANGUAGE = "language"
 _INSTALLERS = {
-    "apt": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
+    "apt-get": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
     "dnf": ("sudo dnf install", {"ffmpeg": "ffmpeg-free", LANGUAGE: "tesseract-langpack-{code}"}),
     "pacman": ("sudo pacman -S", {LANGUAGE: "tesseract-data-{code}"}),
     "winget": ("winget install", {"tesseract": "UB-Mannheim.TesseractOCR", "ffmpeg": "Gyan.FFmpeg"}),
     "brew": ("brew install", {LANGUAGE: "tesseract-lang"}),
 }
-"""Each package manager's command, and its names of packages where they differ. A Mac may need brew first."""
+"""Each package manager's command, and its names of packages where they differ. A Mac's `apt` is Java's."""
 
 
 class Missing(Exception):
@@ -36,6 +36,10 @@ class Missing(Exception):
     def __init__(self, problem: str, command: str | None = None) -> None:
         super().__init__(problem)
         self.command = command
+
+
+class NoSound(Exception):
+    """A film has no sound track."""
 
 
 class FileFailed(Exception):

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Iterator, Sequence
-from itertools import groupby
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
+from pkn_protocol.file_formats import PDF
 from pkn_protocol.records.recognised import MOST_POSITION, PAGE_PLACES, PARAGRAPH_BYTES, Paragraph
 from pkn_protocol.text.languages import primary
-from pkn_protocol.text.passages import UNSPACED
 from pknd.base.programs import find_program
-from pknd.formats.media.reader import MediaReader, Read
+from pknd.formats.media.reader import MediaReader, Pixels, Read
 from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
+from pknd.formats.recognition.readings import WORD, Reading
 from pknd.formats.recognition.steps import Step
 
 _PACKS = dict(
@@ -27,12 +28,12 @@ _PACKS = dict(
 )
 """tesseract's name for each language tag."""
 _MOST_OUTPUT_BYTES = 8 * 1024 * 1024
-_SURE = 60.0
-"""A paragraph needs one word of this confidence, from 0 to 100. The grain of a photo gives many below it."""
-_WORD = re.compile(rf"\w{{3}}|[{UNSPACED}]")
-_BROKEN_WORD = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
-_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\s(?=[{UNSPACED}])")
-_COLUMNS = 12
+_LOCAL_THRESHOLDS = ("-c", "thresholding_method=2", "-c", "thresholding_kfactor=0.15")
+_COVERED, _COVERED_IN_PRINT = 0.95, 0.25
+"""The share of a picture's detail that a good reading explains. Printed pages also have figures."""
+_WRITING_WORDS, _WRITING_COVERED = 5, 0.5
+"""An illegible picture with less is taken for a photo."""
+_ILLEGIBLE = "is illegible; it may be blurred, handwritten, or in a language that scan_languages lacks"
 
 
 def packs_for(languages: Sequence[str]) -> list[str]:
@@ -43,59 +44,104 @@ def packs_for(languages: Sequence[str]) -> list[str]:
 
 
 class Tesseract:
-    """The installed tesseract with some languages. Raises Missing. All methods block."""
+    """The installed tesseract with those of some languages that it has. Raises Missing. All methods block."""
 
     def __init__(self, runner: Runner, reader: MediaReader, languages: Sequence[str]) -> None:
-        self._runner, self._reader, self._packs = runner, reader, packs_for(languages)
-        if (program := find_program("tesseract", "Tesseract-OCR")) is None:
+        self._runner, self._reader, wanted = runner, reader, packs_for(languages)
+        if (program := find_program("tesseract", "Tesseract-OCR", "Programs/Tesseract-OCR")) is None:
             raise Missing(
-                "scans and pictures need the program tesseract", install_command("tesseract", self._packs)
+                "scans and pictures need the program tesseract", install_command("tesseract", wanted)
             )
         self._program = program
         try:
             installed = self._run("--list-langs").split()
         except FileFailed as error:
             raise Missing("the program tesseract does not work", install_command("tesseract")) from error
-        if lacking := [one for one in self._packs if one not in installed]:
+        self.packs = [pack for pack in wanted if pack in installed] or ["eng"]
+        self.missing: Missing | None = None
+        if lacking := [pack for pack in wanted if pack not in installed]:
+            command = install_command(None, lacking)
             problem = (
                 f"tesseract lacks the language pack {', '.join(lacking)} (see the setting scan_languages)"
             )
-            raise Missing(problem, install_command(None, lacking))
+            self.missing = Missing(problem if command else f"{problem}; its installer can add it", command)
+            if self.packs[0] not in installed:
+                raise self.missing
 
-    def steps(self, media_type: str, read: Read, size: int, start: int) -> Iterator[Step]:
-        """Recognise the scanned pages from a position on. Raises FileFailed."""
+    def steps(
+        self, media_type: str, read: Read, size: int, start: int, stop: int | None = None
+    ) -> Iterator[Step]:
+        """Recognise the scanned pages between two positions. Raises FileFailed."""
         if (pages := self._reader.scanned_pages(media_type, read, size)) is None:
             raise FileFailed("it is damaged, encrypted, or of an unknown format")
+        covered = _COVERED_IN_PRINT if media_type in (PDF, "image/tiff") else _COVERED
         for done, page in enumerate(pages, 1):
             first, end = page * PAGE_PLACES, (page + 1) * PAGE_PLACES
-            if end <= start:
+            if not start < end <= (stop or end):
                 continue
+            draw = partial(self._reader.pixels, media_type, read, size, page)
+            name = f"page {page}" if pages != [1] else "it"
             # A later page would cover this one's positions, and no machine would try it again.
-            if end >= MOST_POSITION or (picture := self._reader.pixels(media_type, read, size, page)) is None:
-                raise FileFailed(f"{f'page {page}' if len(pages) > 1 else 'it'} is damaged, or too large")
-            found = map(Paragraph, range(first, end), self._paragraphs(*picture))
-            yield Step([one for one in found if one.position >= start], end, done / len(pages))
+            if end >= MOST_POSITION or (picture := draw()) is None:
+                raise FileFailed(f"{name} is damaged, or too large")
+            best, *others = sorted(
+                self._readings(picture, draw, covered),
+                key=lambda reading: (reading.is_legible, reading.sure),
+                reverse=True,
+            )
+            found = map(Paragraph, range(first, end), _texts(best, others, picture.typed))
+            is_writing = len(best.words) >= _WRITING_WORDS and best.covered >= _WRITING_COVERED
+            problem = f"{name} {_ILLEGIBLE}" if is_writing and not best.is_legible else None
+            yield Step(
+                [paragraph for paragraph in found if paragraph.position >= start],
+                end,
+                done / len(pages),
+                problem,
+            )
 
-    def _paragraphs(self, width: int, height: int, pixels: bytes) -> Iterator[str]:
+    def _readings(
+        self, picture: Pixels, draw: Callable[[float, int], Pixels | None], covered: float
+    ) -> Iterator[Reading]:
+        """Read a page as it is. If that is poor, read it cleaned and straightened, in up to four turns."""
+        yield (first := self._read(picture))
+        if first.is_good(covered) and (first.covered >= _COVERED or not first.skew()):
+            return
+        # tesseract itself reads lines that run down the page, so half a turn mends most.
+        skew, is_turned = first.skew(), bool(first.words) and not first.is_legible
+        for turn in (180, 0, 90, 270) if is_turned else (0, 180, 90, 270):
+            if (prepared := draw(skew + turn, first.letters)) is None:
+                return
+            yield (reading := self._read(prepared, *_LOCAL_THRESHOLDS))
+            has_sense = reading.is_legible and (turn == 0 or len(reading.words) >= _WRITING_WORDS)
+            if has_sense or (turn == 0 and (not reading.words or reading.covered < _WRITING_COVERED)):
+                return
+
+    def _read(self, page: Pixels, *more: str) -> Reading:
         # tesseract would take any other input for a list of files and addresses.
-        picture = b"P5 %d %d 255\n" % (width, height), pixels
-        options = ("-l", "+".join(self._packs), "-c", "tessedit_create_tsv=1", "-c", "tessedit_create_txt=0")
-        rows = (
-            line.split("\t") for line in self._run("stdin", "stdout", *options, given=picture).splitlines()
-        )
-        words = (row for row in rows if len(row) == _COLUMNS and row[0] == "5" and row[11].strip())
-        for _, group in groupby(words, key=lambda row: row[2:4]):
-            paragraph = list(group)
-            if any(float(row[10]) >= _SURE and _WORD.search(row[11]) for row in paragraph):
-                lines = (
-                    " ".join(row[11] for row in line)
-                    for _, line in groupby(paragraph, key=lambda row: row[4])
-                )
-                text = _WITHIN_UNSPACED.sub("", _BROKEN_WORD.sub("", "\n".join(lines)))
-                # Lines stay, since the check for secrets reads them.
-                most = PARAGRAPH_BYTES * len(text) // len(text.encode()) * 3 // 4
-                yield from textwrap.wrap(text, most, replace_whitespace=False, break_on_hyphens=False)
+        picture = b"P5 %d %d 255\n" % (page.width, page.height), page.grey
+        options = ("-l", "+".join(self.packs), "-c", "tessedit_create_tsv=1", "-c", "tessedit_create_txt=0")
+        return Reading(page, self._run("stdin", "stdout", *options, *more, given=picture))
 
     def _run(self, *arguments: str, given: Sequence[bytes] = ()) -> str:
         with self._runner.running([self._program, *arguments], given) as output:
             return output.read(_MOST_OUTPUT_BYTES).decode(errors="replace")
+
+
+def _texts(best: Reading, others: Sequence[Reading], typed: str) -> Iterator[str]:
+    """Yield the paragraphs that are not typed on the page, and those that only another reading has."""
+
+    def terms(text: str) -> set[str]:
+        return set(WORD.findall(text.casefold()))
+
+    texts = [text for text in best.paragraphs() if terms(text) - terms(typed)]
+    for other in others:
+        known = terms(" ".join((typed, *texts)))
+        if other.is_legible:
+            texts += [
+                text
+                for text in other.paragraphs(is_strict=True)
+                if len(terms(text) - known) >= len(terms(text) & known)
+            ]
+    for text in texts:
+        most = PARAGRAPH_BYTES * len(text) // len(text.encode()) * 3 // 4
+        yield from textwrap.wrap(text, most, replace_whitespace=False, break_on_hyphens=False)

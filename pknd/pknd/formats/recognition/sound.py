@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 
 import numpy as np
 
-from pknd.formats.capture.traces.boxes import Box, boxes, is_boxes
+from pknd.formats.capture.files.media_types import BOXES
+from pknd.formats.capture.traces.boxes import Box, boxes
 from pknd.formats.capture.traces.changes import BadFormat, Read
-from pknd.formats.recognition.programs import FileFailed, Runner
+from pknd.formats.recognition.programs import FileFailed, NoSound, Runner
 
 RATE = 16_000
 """Samples a second, of 16 bits each."""
@@ -19,34 +21,63 @@ _CHUNK_BYTES = 256 * 1024
 _MOST_INDEX_BYTES = 64 * 1024 * 1024
 _FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
 """No playlists, which name other files and addresses."""
+_INPUT = f"-nostdin -v quiet -protocol_whitelist pipe -format_whitelist {_FORMATS} -threads 1 -i pipe:0"
+_MOST_TRACKS = 8
+_SILENT = 32
+"""Of 32,768."""
 _CONTAINERS = (b"trak", b"mdia", b"minf", b"stbl")
 _OFFSET_TYPES = {b"stco": ">u4", b"co64": ">u8"}
 
 
 def windows(
-    runner: Runner, ffmpeg: str, read: Read, size: int, start: int, hear: Callable[[bytes], bytes]
+    runner: Runner,
+    ffmpeg: str,
+    read: Read,
+    size: int,
+    start: int,
+    stop: int | None,
+    hear: Callable[[bytes], bytes],
 ) -> Iterator[tuple[int, int, bytes]]:
-    """Yield the first second, the end and the words of each window from the second `start` on."""
-    source = ("-protocol_whitelist", "pipe", "-format_whitelist", _FORMATS, "-threads", "1", "-i", "pipe:0")
-    # ffmpeg takes this moment of silence if a film has no sound, and would fail otherwise.
-    spare = ("-f", "lavfi", "-t", "0.1", "-i", f"anullsrc=r={RATE}:cl=mono")
-    # The filter fills gaps in a film's sound, so that samples count its time.
-    sound = ("-filter_threads", "1", "-af", "aresample=async=1:first_pts=0", "-ac", "1", "-ar", str(RATE))
-    target = ("-vn", "-ss", str(start), *sound, "-f", "s16le", "pipe:1")
-    whole, samples, at = 2 * RATE * WINDOW_SECONDS, b"", start * RATE
-    with runner.running(
-        [ffmpeg, "-nostdin", "-v", "quiet", *source, *spare, *target], _in_order(read, size)
-    ) as output:
-        while len(samples := samples + output.read(whole - len(samples))) >= 2:
-            reply = hear(samples[: len(samples) // 2 * 2])
+    """Yield the first second, the end and the words of each window. Raises FileFailed or NoSound."""
+    tracks = _tracks(runner, ffmpeg, read, size)
+    # The first filter fills gaps in a film's sound, so that samples count its time.
+    filters = f"aresample={RATE}:async=1:first_pts=0,aformat=channel_layouts=stereo"
+    graph = "".join(f"[0:a:{track}]{filters}[t{track}];" for track in tracks)
+    graph += "".join(f"[t{track}]" for track in tracks) + f"amix={len(tracks)}"
+    stretch = f"-ss {start}" + (f" -to {stop}" if stop else "")
+    command = f"{_INPUT} -filter_complex_threads 1 -filter_complex {graph} -vn {stretch} -f s16le pipe:1"
+    whole, samples, at, is_silent = 2 * RATE * WINDOW_SECONDS, b"", start * RATE, True
+    with runner.running([ffmpeg, *command.split()], _in_order(read, size)) as output:
+        while samples := samples + _mono(output.read(2 * (whole - len(samples)))):
+            is_silent = is_silent and np.frombuffer(samples, "<i2").max() <= _SILENT
+            reply = hear(samples)
             count = max(min(int.from_bytes(reply[:COUNT_BYTES], "big"), len(samples) // 2), RATE)
             yield at // RATE, (at + count) // RATE, reply[COUNT_BYTES:]
             samples, at = samples[2 * count :], at + count
+    if is_silent and not (start or stop):
+        raise FileFailed("its sound is silent")
+
+
+def _tracks(runner: Runner, ffmpeg: str, read: Read, size: int) -> list[int]:
+    """List the sound tracks to mix, such as a call and the microphone, without translations."""
+    # A spare track comes first. Without any, ffmpeg would take the picture.
+    listing = "-f lavfi -i anullsrc -map 1 -map 0:a? -c copy -t 0 -map_metadata:g -1 -f ffmetadata pipe:1"
+    with runner.running([ffmpeg, *_INPUT.split(), *listing.split()], _in_order(read, size)) as output:
+        streams = output.read(_CHUNK_BYTES).split(b"\n[STREAM]")[2:][:_MOST_TRACKS]
+    if not (languages := [re.findall(rb"\nlanguage=(?!und)(\w+)", stream) for stream in streams]):
+        raise NoSound
+    return [track for track, language in enumerate(languages) if language in ([], max(languages, key=bool))]
+
+
+def _mono(stereo: bytes) -> bytes:
+    """Mix two channels. A wrongly wired microphone gives them opposite signs, and their sum is silent."""
+    left, right = np.frombuffer(stereo[: len(stereo) // 4 * 4], "<i2").reshape(-1, 2).T.astype(np.int64)
+    return bytes(((left + right if left @ right >= 0 else left - right) // 2).astype("<i2").tobytes())
 
 
 def _in_order(read: Read, size: int) -> Iterator[bytes]:
     """Yield a file so that ffmpeg need not seek. Seeking would need a decrypted copy on the disk."""
-    if is_boxes(read(0, 16)):
+    if re.match(BOXES, read(0, 16), re.DOTALL):
         try:
             yield _index_for_front(read, size)
         except (BadFormat, ValueError) as error:

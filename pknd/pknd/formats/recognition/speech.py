@@ -7,13 +7,14 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
+from pkn_protocol.amounts import clock
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
 from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
 from pknd.formats.media.reader import Read
 from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
-from pknd.formats.recognition.sound import windows
+from pknd.formats.recognition.sound import WINDOW_SECONDS, windows
 from pknd.formats.recognition.steps import Step
 
 _TOKENIZER = "27fc476bfe7f17299480be2273fc0608e4d5a99aba2ab5dec5374b4482d1a566"
@@ -74,15 +75,20 @@ class Whisper:
             environment=ONE_THREAD,
         )
 
-    def steps(self, read: Read, size: int, start: int, duration_ms: int | None) -> Iterator[Step]:
-        """Recognise a file from a second on. Raises FileFailed or ModelError."""
-        for first, end, words in windows(self._runner, self._ffmpeg, read, size, start, self._hear):
+    def steps(
+        self, read: Read, size: int, start: int, stop: int | None, duration_ms: int | None
+    ) -> Iterator[Step]:
+        """Recognise a file between two seconds. Raises FileFailed, NoSound or ModelError."""
+        end = start
+        for first, end, words in windows(self._runner, self._ffmpeg, read, size, start, stop, self._hear):
             if first >= _MOST_SECONDS:
                 raise FileFailed(f"pkn recognises only its first {_MOST_SECONDS // 3600} hours")
             text = words.decode(errors="replace")
             yield Step(
                 [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
             )
+        if not stop and 2 * end + WINDOW_SECONDS < (seconds := (duration_ms or 0) // 1000):
+            yield Step([], end + 1, 1, f"its sound ends at {clock(end)} of {clock(seconds)}")
 
     def _hear(self, samples: bytes) -> bytes:
         try:

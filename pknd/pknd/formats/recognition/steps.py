@@ -14,3 +14,5 @@ class Step(NamedTuple):
     paragraphs: Sequence[Paragraph]
     end: int
     share: float | None
+    problem: str | None = None
+    """The reason why this stretch could not be read."""

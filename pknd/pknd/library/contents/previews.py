@@ -10,21 +10,23 @@ from itertools import starmap
 from typing import TypeVar
 
 from pkn_protocol.control.items import ItemDetail, TimedParagraph
+from pkn_protocol.control.recognition import NO_WORDS, READ, UNREADABLE, RecognitionOutcome
 from pkn_protocol.control.status import Alert
 from pkn_protocol.file_formats import LAID_OUT, PAGE_BREAK, suffix_of
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.records.recognised import SPEECH, kind_of
+from pkn_protocol.records.recognised import SPEECH, Recognised, kind_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.media.reader import MediaReader, Read, is_medium
-from pknd.formats.missing_text import SCANS, Problem, missing_text
+from pknd.formats.missing_text import GAPS, SCANS, Problem, missing_text
 from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.recognition import Job, job_of
 from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
 from pknd.storage.store.records.lookup import Held, get, get_row
 from pknd.storage.store.records.recognised import stored_words
@@ -113,7 +115,7 @@ class Media:
         # An episode's page shows the words of its recording. No search for them leads to a transcript.
         if detail.media_type == "text/plain" and detail.spoken:
             return shown
-        if not (kind_of(held.record) or detail.recordings):
+        if not (detail.kind == "file" or detail.recordings):
             return shown
         file = parse_cid(detail.recordings[0].id) if detail.recordings else held.record.id
         return await self._store.read(lambda db: _with_words(db, shown, found or DocumentText(""), file))
@@ -188,18 +190,31 @@ def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail
 
 def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText, file: Cid) -> ItemDetail:
     """Add the recognised words of a file to the details of an item that shows it."""
-    if (held := get(db, file)) is None or not (words := stored_words(db, held.record)).parts:
+    if (held := get(db, file)) is None:
         return detail
-    kind, missing = kind_of(held.record), found.missing_text
+    words, kind, missing = stored_words(db, held.record), kind_of(held.record), found.missing_text
+    if not detail.spoken:
+        detail = replace(detail, recognition=_outcome(job_of(db, held), words))
+    if not words.parts:
+        return detail
     spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
     if detail.spoken:
         # The transcript came later, and is better. Search still finds the recording by these words.
         return replace(detail, recognised=bool(spoken), heard=spoken)
     if found.problem is None or found.problem in SCANS:
-        missing = None if words.is_complete else _PARTLY_RECOGNISED
+        missing = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED
     if detail.kind == "file":
         detail = _with_text(detail, words.joined(kind, found.text), missing)
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
+
+
+def _outcome(job: Job, words: Recognised) -> RecognitionOutcome | None:
+    """Tell what came of a file. Another computer may have read what this one could not."""
+    if words.has_gaps or (job.problem and not words.is_complete):
+        return RecognitionOutcome(UNREADABLE, job.problem or GAPS)
+    if job.no_words and not words.paragraphs:
+        return RecognitionOutcome(NO_WORDS, job.no_words)
+    return RecognitionOutcome(READ) if words.paragraphs else None
 
 
 def _named(db: sqlite3.Connection, rows: list[int]) -> str:

@@ -219,13 +219,15 @@ def _cleaned_words(
     ids = {one.id for one in dropped}
     if not ids or (held := current_version(db, state.item)) is None:
         return ()
+    stored = stored_words(db, held.record)
     parts = [
         replace(
             part,
             paragraphs=tuple(one._replace(text=words.cleaned(one.text)) for one in part.paragraphs),
             cleaned=part.cleaned + 1,
+            reading=stored.reading,
         )
-        for part in stored_words(db, held.record).parts
+        for part in stored.parts
         if part.id in ids
     ]
     return tuple(word_drafts(held.record, parts))

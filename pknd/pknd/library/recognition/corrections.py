@@ -84,6 +84,11 @@ class Corrections:
         ]
         drafts = word_drafts(held.record, parts, same_heads(state), same_remarks(db, state.item))
         # The words may be ones that the user wants gone, and earlier releases would show both wordings.
+        ids |= {
+            part.id
+            for part in words.replaced
+            if part.id and any(wrong.search(text) for _, text in part.paragraphs)
+        }
         own = [cid for cid in ids if (part := get(db, cid)) and part.record.author == view.me]
         drafts += [retraction_draft(state.audience, cid) for cid in own]
         return Corrected(cid_text(state.item), sum(places.values())), drafts

@@ -35,11 +35,13 @@ class Engines:
         self._whisper: Whisper | None = None
         self.download: Download | None = None
 
-    async def steps(self, kind: str | None, payload: Payload, start: int) -> AsyncGenerator[Step, None]:
-        """Recognise a content from a position on. Raises as the engines and `part_reader` do."""
+    async def steps(
+        self, kind: str | None, payload: Payload, start: int, stop: int | None
+    ) -> AsyncGenerator[Step, None]:
+        """Recognise a content between two positions. Raises as the engines and `part_reader` do."""
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(self._runner, await self._in_thread(find_ffmpeg), await self._model())
-        steps = self._steps(kind, payload, start)
+        steps = self._steps(kind, payload, start, stop)
         try:
             while (step := await self._in_thread(lambda: next(steps, None))) is not None:
                 yield step
@@ -53,16 +55,26 @@ class Engines:
         for close in (self._reader.close, *(worker.close for worker in workers), self._thread.shutdown):
             await asyncio.to_thread(close)
 
-    def _steps(self, kind: str | None, payload: Payload, start: int) -> Generator[Step, None, None]:
+    def _steps(
+        self, kind: str | None, payload: Payload, start: int, stop: int | None
+    ) -> Generator[Step, None, None]:
         read, size = part_reader(self._store, payload), payload.size
         if kind == SCAN:
-            if self._tesseract is None:
-                languages = self._config().scan_languages or self._store.read_now(self._languages)
-                self._tesseract = Tesseract(self._runner, self._reader, languages)
-            yield from self._tesseract.steps(payload.type, read, size, start)
+            yield from (self._tesseract or self._find_tesseract()).steps(
+                payload.type, read, size, start, stop
+            )
         elif self._whisper is not None:
             facts = self._reader.facts(payload.type, read, size, text=False)
-            yield from self._whisper.steps(read, size, start, facts.duration_ms if facts else None)
+            yield from self._whisper.steps(read, size, start, stop, facts.duration_ms if facts else None)
+
+    async def find_tesseract(self) -> Tesseract:
+        """Look for the program and its packs again. Raises Missing."""
+        return await self._in_thread(self._find_tesseract)
+
+    def _find_tesseract(self) -> Tesseract:
+        languages = self._config().scan_languages or self._store.read_now(self._languages)
+        self._tesseract = Tesseract(self._runner, self._reader, languages)
+        return self._tesseract
 
     def _languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
         """List the setting `lang`, and the languages of many texts on this machine."""

@@ -1,4 +1,4 @@
-"""Retraction of the user's recognised words whose version was dropped."""
+"""Retraction of the user's recognised words whose version was dropped, or that missed an erasure."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pknd.storage.store.store import Store
 
 async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
     """Keep retracting the user's parts that a drop has deleted, for peers that show them as comments."""
-    changed = store.changes.wakeup(Topic.REMOVALS, Topic.PEOPLE)
+    changed = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
     while True:
         for cid, audience in await store.read(
             lambda db: db.execute("SELECT id, audience FROM dropped_part").fetchall()

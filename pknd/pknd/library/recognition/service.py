@@ -3,28 +3,48 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import defaultdict
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from pkn_protocol.control.recognition import OFF, TEAM, RecognitionState, UnrecognisedFile
+from pkn_protocol.amounts import count, short_list
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.recognition import (
+    OFF,
+    TEAM,
+    AgainQueued,
+    AgainRequest,
+    Obstacle,
+    RecognitionState,
+    UnrecognisedFile,
+)
 from pkn_protocol.control.status import Alert
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.recognition.again import TeamErasures, refusal_of
+from pknd.library.references import find_item
 from pknd.social.circles.read_only import only_reads
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.recognised import stored_words
 
 if TYPE_CHECKING:
     from pknd.library.recognition.session import Session
 
 _SETTINGS = attrgetter("recognise", "speech_model", "scan_languages", "lang", "proxy")
 _MOST_NAMED = 10
+_CORRECTED = "the pages or minutes around corrections stay as they are in {titles}"
+_UNSURE = (
+    "an admin has erased words or comments in a team, and {files} may be older than that: {titles}."
+    " A new reading can find erased words there, and then all readers find them by search"
+)
 
 
 class Recognition:
@@ -47,7 +67,6 @@ class Recognition:
             finally:
                 await tasks.stop()
                 self._session = None
-            await store.write(queue.retry_failed)
 
     async def _run_session(self) -> None:
         from pknd.library.recognition.session import Session
@@ -67,7 +86,7 @@ class Recognition:
         if setting == OFF:
             return RecognitionState(OFF)
 
-        def read(db: sqlite3.Connection) -> tuple[tuple[int, int, int], int, tuple[UnrecognisedFile, ...]]:
+        def read(db: sqlite3.Connection) -> tuple[list[int], int, tuple[UnrecognisedFile, ...]]:
             problems = queue.problems(db, scope)
             named = (
                 (held.record, problem)
@@ -79,24 +98,79 @@ class Recognition:
             )
             return queue.progress(db, scope), len(problems), failed
 
-        counts, failures, failed = await self._env.store.read(read)
+        (done, total, absent, empty, offered), failures, failed = await self._env.store.read(read)
         title, share = (session and session.current) or (None, None)
         download = session and session.engines.download
         return RecognitionState(
             setting,
-            *counts,
+            done,
+            total,
+            absent,
             title,
             None if share is None else int(100 * share),
             (download.received or None) if download and title else None,
-            tuple(session.obstacles.values()) if session else (),
+            self._obstacles(),
             failures,
             failed,
+            empty,
+            offered,
         )
 
+    def _obstacles(self) -> tuple[Obstacle, ...]:
+        session = self._session
+        return tuple(filter(None, (*session.obstacles.values(), session.missing_pack))) if session else ()
+
+    async def again(self, request: AgainRequest) -> AgainQueued:
+        """Queue files for a further reading. The session checks each again when it writes."""
+        if self._config.config.recognise == OFF:
+            raise DomainError(
+                ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"
+            )
+        store, scope, view = self._env.store, self._scope(), self._publisher.people
+        agreed, answered, titles = dict[Cid, bytes](), list[Cid](), defaultdict[str, list[str]](list)
+
+        def plan(db: sqlite3.Connection) -> None:
+            rows = queue.queued_rows(db, scope, offered=not (request.item or request.all))
+            erasures = TeamErasures(db, view)
+            if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
+                hint = "name a current scan, picture or recording that the setting recognise covers"
+                raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
+            for held in filter(None, (get_row(db, row) for row in rows)):
+                version, title = held.record, repr(body_of(held.record).title)
+                words = stored_words(db, version)
+                if request.decline:
+                    answered.append(version.id)
+                elif refusal := refusal_of(db, held, words):
+                    if request.item:
+                        raise DomainError(ErrorCode.CONFLICT, refusal)
+                    answered.append(version.id)
+                    titles[f"left out {{titles}}: {refusal}"].append(title)
+                elif (later := erasures.after(version)) and not request.confirmed:
+                    titles[_UNSURE].append(title)
+                else:
+                    agreed[version.id] = later
+                    if any(part.edits for part in words.parts):
+                        titles[_CORRECTED].append(title)
+
+        await store.read(plan)
+        await store.write(lambda db: queue.ask_again(db, agreed, answered))
+        store.changes.tell(Topic.FILE_USES)
+        notes = {
+            text: text.format(files=count(len(named), "file"), titles=short_list(named, _MOST_NAMED))
+            for text, named in titles.items()
+        }
+        warning = notes.pop(_UNSURE, None)
+        return AgainQueued(len(agreed), tuple(notes.values()), warning)
+
     async def alerts(self) -> list[Alert]:
-        obstacles = self._session.obstacles.values() if self._session else ()
         again = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
-        return [
-            Alert("recognition", one.problem, f"run `{one.command}`" if one.command else again)
-            for one in obstacles
-        ]
+        pack, alerts = self._session and self._session.missing_pack, []
+        for obstacle in self._obstacles():
+            advice = f"run `{obstacle.command}`" if obstacle.command else again
+            # The work goes on without a pack, so that is no fault.
+            alerts.append(
+                Alert("recognition", obstacle.problem, hint=advice)
+                if obstacle is pack
+                else Alert("recognition", obstacle.problem, advice)
+            )
+        return alerts

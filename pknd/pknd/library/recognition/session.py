@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncIterator, Callable
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing, suppress
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.recognition import Obstacle
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.file_formats import PDF
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text
@@ -18,21 +19,25 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SCAN, SPEECH, Recognised, kind_of
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.hub.download import ModelError
-from pknd.formats.recognition.programs import FileFailed, Missing
+from pknd.formats.missing_text import GAPS
+from pknd.formats.recognition.programs import FileFailed, Missing, NoSound
 from pknd.formats.recognition.steps import Step
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.joined_files import is_transcript, joined_files
-from pknd.library.publishing.premises import Overtaken
+from pknd.library.publishing.premises import Overtaken, same_heads
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.recognition.again import ERASED, TeamErasures, has_erasure, has_lost_words
 from pknd.library.recognition.engines import Engines
-from pknd.library.recognition.writing import has_lost_words, write_steps
+from pknd.library.recognition.writing import replace_words, write_steps
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
@@ -44,6 +49,11 @@ _LOOK_AGAIN_SECONDS = 60.0
 _FILE_PAUSE_SECONDS, _MODEL_PAUSE_SECONDS = 3600.0, 24 * 3600.0
 """Longest pauses. Each try of a model may download it whole."""
 _CAUSES = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
+_WITHOUT_DECODER = {
+    **dict.fromkeys(("image/heic", "image/heif"), "pkn cannot decode HEIC; upload it as JPEG"),
+    "image/jxl": "pkn cannot decode JPEG XL; upload it as JPEG",
+    PLAIN_BYTES: "its format was unknown when it was added; upload it again",
+}
 
 
 class Session:
@@ -66,6 +76,9 @@ class Session:
         """The kinds with an obstacle, and the rows of the files whose content is missing."""
         self._failures = Counter[str | int]()
         self._enqueued_at = -1
+        self._model = config().speech_model
+        self.missing_pack: Obstacle | None = None
+        self._packs_due = 0.0
 
     async def run(self) -> None:
         changed = self._store.changes.wakeup(*_CAUSES, Topic.FILE_USES)
@@ -75,7 +88,8 @@ class Session:
                     await self._store.pause.wait()
                     await self._take(held)
                 await changed.wait(
-                    _LOOK_AGAIN_SECONDS if self._paused_until else None, gather=_GATHER_SECONDS
+                    _LOOK_AGAIN_SECONDS if self._paused_until or self.missing_pack else None,
+                    gather=_GATHER_SECONDS,
                 )
         finally:
             await self.engines.close()
@@ -89,9 +103,25 @@ class Session:
         self._paused_until = paused = {one: end for one, end in self._paused_until.items() if end > now}
         kinds, absent = {SCAN, SPEECH} - paused.keys(), [one for one in paused if isinstance(one, int)]
         held = await store.read(lambda db: queue.next_file(db, scope, kinds, absent))
+        # The languages follow the user's texts, and a pack may be installed at any time.
+        if now >= self._packs_due and (held or self.missing_pack or not self._packs_due):
+            await self._check_packs()
         if held is None:
             self.obstacles = {kind: one for kind, one in self.obstacles.items() if kind in paused}
         return held
+
+    async def _check_packs(self) -> None:
+        self._packs_due = self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
+        names = {SPEECH: self._model}
+        with suppress(Missing):  # The first scan reports it.
+            found = await self.engines.find_tesseract()
+            names[SCAN], missing = "+".join(sorted(found.packs)), found.missing
+            self.missing_pack = Obstacle(str(missing), missing.command) if missing else None
+        try:
+            await self._store.write(partial(queue.note_engines, names=names))
+        except DomainError as error:
+            if error.code != ErrorCode.NO_ROOM:  # The next file reports that.
+                raise
 
     def _postpone(self, what: str | int, longest: float) -> None:
         """Pause a kind or a file, four times as long after each failure."""
@@ -101,8 +131,11 @@ class Session:
 
     async def _take(self, held: Held) -> None:
         kind = kind_of(held.record) or SCAN
+        job, no_words = await self._store.read(partial(queue.job_of, held=held)), None
         try:
-            problem = await self._recognise(held)
+            problem, no_words = await self._recognise(held, job)
+        except NoSound:
+            problem, no_words = None, "it has no sound"
         except Overtaken:
             return
         except Missing as error:
@@ -137,38 +170,64 @@ class Session:
             self.current = None
         if problem is not None:
             log.event("recognition.failed", LogLevel.INFO, item=cid_text(held.record.item_id), why=problem)
-        await self._store.write(partial(queue.note_outcome, held=held, problem=problem))
+        await self._store.write(
+            partial(queue.note_outcome, held=held, job=job._replace(problem=problem, no_words=no_words))
+        )
 
-    async def _recognise(self, held: Held) -> str | None:
-        """Recognise what is left of a file. Return the reason if words were left out."""
+    async def _recognise(self, held: Held, job: queue.Job) -> tuple[str | None, str | None]:
+        """Recognise what is due of a file. Return why words are missing, or else why it has none."""
         version, item = held.record, body_of(held.record)
 
-        def read(db: sqlite3.Connection) -> tuple[ItemState, Recognised, bool, bool]:
+        def read(db: sqlite3.Connection) -> tuple[ItemState, Recognised, bool]:
             has_transcript = any(map(is_transcript, joined_files(db, held)))
-            return (
-                state_of(db, version.item_id),
-                stored_words(db, version),
-                has_lost_words(db, version),
-                has_transcript,
-            )
+            return state_of(db, version.item_id), stored_words(db, version), has_transcript
 
-        state, words, is_erased, has_transcript = await self._store.read(read)
+        def is_allowed(db: sqlite3.Connection) -> None:
+            if has_lost_words(db, version) or (
+                job.asked and has_erasure(db, version, stored_words(db, version))
+            ):
+                raise FileFailed(ERASED)
+            later = job.agreed is not None and TeamErasures(db, self._publisher.people).after(version)
+            if later and later != job.agreed:
+                raise FileFailed("an admin has erased words in its team, so a new reading needs your yes")
+
+        state, words, has_transcript = await self._store.read(read)
         if version.id not in state.heads:
             raise Overtaken
-        if words.is_complete or has_transcript or item.payload is None:
-            return None
-        if is_erased:
-            return "an admin has erased words or comments of it, so only a new upload is recognised"
+        if has_transcript or (payload := item.payload) is None:
+            return None, None
+        if words.is_complete and not job.asked:
+            return (job.problem or GAPS) if words.has_gaps else None, None
+        if payload.type in _WITHOUT_DECODER:
+            return _WITHOUT_DECODER[payload.type], None
+        await self._store.read(is_allowed)
         await self._contents.need(held, _FETCH_SECONDS)
-        kind, secrets = kind_of(version), list[str]()
+        kind, secrets, problems = kind_of(version), list[str](), list[str]()
         self.current = item.title, None
 
-        async def shown(steps: AsyncIterator[Step]) -> AsyncIterator[Step]:
-            async for step in steps:
-                self.obstacles.pop(kind or SCAN, None)
-                self.current = item.title, step.share
-                yield step
+        async def steps_of(start: int, stop: int | None) -> AsyncGenerator[Step, None]:
+            async with aclosing(self.engines.steps(kind, payload, start, stop)) as steps:
+                async for step in steps:
+                    self.obstacles.pop(kind or SCAN, None)
+                    self.current = item.title, step.share
+                    problems.extend([step.problem] if step.problem else [])
+                    yield step
 
-        async with aclosing(self.engines.steps(kind, item.payload, words.end)) as steps:
-            await write_steps(self._publisher, state, version, words.end, shown(steps), secrets.append)
-        return f"a passage looks like {secrets[0]}, and was left out" if secrets else None
+        if job.asked and words.parts:
+            reading, premises = max(words.reading + 1, self._env.now()), (same_heads(state), is_allowed)
+            await replace_words(self._publisher, version, words, reading, steps_of, secrets.append, *premises)
+        else:
+            async with aclosing(steps_of(words.end, None)) as steps:
+                await write_steps(
+                    self._publisher, state, version, words.end, steps, secrets.append, is_allowed
+                )
+        if secrets:
+            return f"a passage looks like {secrets[0]}, and was left out", None
+        if problems:
+            return problems[0] + (f" ({len(problems):,} such pages)" if problems[1:] else ""), None
+        words, typed = await self._store.read(
+            lambda db: (stored_words(db, version), document_text(db, held.rowid, most=1))
+        )
+        if words.has_gaps or words.paragraphs or (payload.type == PDF and (typed is None or typed.text)):
+            return GAPS if words.has_gaps else None, None
+        return None, f"no {'speech' if kind == SPEECH else 'writing'} was found in it"

@@ -3,30 +3,22 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from contextlib import aclosing
 from dataclasses import replace
 
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import Paragraph, Part, fitting, kind_of, one_line
+from pkn_protocol.records.recognised import Paragraph, Part, Recognised, fitting, kind_of, one_line
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import Step
 from pknd.library.publishing.gate import word_drafts
-from pknd.library.publishing.premises import Overtaken, same_heads
+from pknd.library.publishing.premises import Overtaken, Premise, same_heads
 from pknd.library.publishing.publisher import Publisher
-from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.recognised import has_content_of, stored_words
-from pknd.storage.store.records.versions import records_of
-
-
-def has_lost_words(db: sqlite3.Connection, version: Record) -> bool:
-    """Tell whether recognised words of a content may have been erased. No record says which were."""
-    drops = [one for one in drops_of(db, version.item_id) if one.about is None or one.cleaned]
-    held = (one.record for one in records_of(db, version.item_id)) if drops else ()
-    same = {one.id: one.time for one in held if has_content_of(db, one.id, version)}
-    return any(drop.about in same or drop.record.time >= min(same.values(), default=0) for drop in drops)
+from pknd.library.recognition.again import has_lost_words, uncorrected
+from pknd.storage.store.records.recognised import has_room, stored_words
 
 
 async def write_steps(
@@ -36,6 +28,7 @@ async def write_steps(
     start: int,
     steps: AsyncIterator[Step],
     left_out: Callable[[str], None],
+    *premises: Premise,
 ) -> None:
     """Write each part when it is full, so that the work goes on from there after a restart.
 
@@ -47,16 +40,12 @@ async def write_steps(
             raise Overtaken
 
     async def write(*parts: Part) -> None:
-        await publisher.commit(word_drafts(version, parts), same_heads(state), is_next)
+        await publisher.commit(word_drafts(version, parts), same_heads(state), is_next, *premises)
 
     waiting = Part(start, start + 1, ())
     try:
         async for step in steps:
-            found = (
-                Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_harmless(text, left_out)
-            )
-            longer = replace(waiting, end=step.end, paragraphs=(*waiting.paragraphs, *found))
-            *full, rest = fitting(longer, kind_of(version))
+            *full, rest = fitting(_extended(waiting, step, left_out), kind_of(version))
             if full:
                 await write(*full)
             waiting = rest
@@ -65,8 +54,52 @@ async def write_steps(
             await write(waiting)
         raise
     # A photo without words gets no record. A PDF does, since its readers are warned of its pictures.
-    if waiting.paragraphs or waiting.start or (waiting.end > 1 and document_of(version)):
+    if (
+        waiting.paragraphs
+        or waiting.start
+        or (waiting.end > 1 and document_of(version) and not waiting.has_gaps)
+    ):
         await write(replace(waiting, is_last=True))
+
+
+async def replace_words(
+    publisher: Publisher,
+    version: Record,
+    old: Recognised,
+    reading: int,
+    steps_of: Callable[[int, int | None], AsyncGenerator[Step, None]],
+    left_out: Callable[[str], None],
+    *premises: Premise,
+) -> None:
+    """Write a further reading in one commit, so that a failure or a restart leaves the earlier one whole."""
+    parts, before = list[Part](), Part(0, old.end, tuple(old.paragraphs))
+    for start, stop in uncorrected(old, kind_of(version)):
+        part = Part(start, start, (), reading=reading)
+        async with aclosing(steps_of(start, stop)) as steps:
+            async for step in steps:
+                # Another computer may have had the right language for this page.
+                kept = before.clipped(part.end, step.end).paragraphs if step.problem else ()
+                part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), left_out)
+        end = stop or max(part.end, old.end, start + 1)
+        part = replace(part.clipped(start, end), is_last=stop is None)
+        is_same = [text for text in part.paragraphs if text.text] == [*before.clipped(start, end).paragraphs]
+        if not (is_same and old.is_complete and part.has_gaps == old.has_gaps):
+            parts += fitting(part, kind_of(version))
+
+    def is_unchanged(db: sqlite3.Connection) -> None:
+        if stored_words(db, version) != old:
+            raise Overtaken
+        if not has_room(db, version.item_id, len(parts)):
+            raise FileFailed("it has too many words for a further reading")
+
+    if parts:
+        await publisher.commit(word_drafts(version, parts), is_unchanged, *premises)
+
+
+def _extended(part: Part, step: Step, left_out: Callable[[str], None]) -> Part:
+    found = (Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_harmless(text, left_out))
+    has_gaps = part.has_gaps or step.problem is not None
+    return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found), has_gaps=has_gaps)
 
 
 def _is_harmless(text: str, left_out: Callable[[str], None]) -> bool:

@@ -126,6 +126,7 @@ INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 
 # Files
+RECOGNISED_WITH = Setting("recognised-with:", TEXT)  # by kind: the language packs, or the model
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted
 LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item

@@ -16,6 +16,7 @@ from pknd.storage.store.records.lookup import of_kind
 from tests.support.authoring import PAGE, finds, friends, hits, keep, reaches, seen
 from tests.support.inside import Inside
 from tests.support.media_files import pdf
+from tests.support.page import browser_of
 from tests.support.site import redirect, serving, told
 
 pytestmark = pytest.mark.slow
@@ -184,3 +185,13 @@ async def test_other_readers_get_no_word_of_a_private_clip(tmp_path: Path) -> No
         site.answers["/t"] = told(b"<p>Withdrawn.</p>")
         wanted = PublishRequest(url=site.url("/t"), audience="public", fetch=True, widen=True)
         assert (await seen(ann, (await ann.library.items.publish(wanted)).id)).excerpt == "Withdrawn."
+
+
+async def test_lazy_pictures_and_frames_stay_as_links(tmp_path: Path) -> None:
+    media = b'<img src="data:," data-src="/a.png"><img srcset="/b.png 1x"><iframe src="/film"></iframe>'
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/"] = told(PAGE.replace(b"<nav>", b"<body><nav>").replace(b"syzygy", media + b"syzygy"))
+        kept = await keep(ann, site.url("/"), "private")
+        async with browser_of(ann) as browser:
+            _, view = await browser.get(f"/items/{kept.item}")
+        assert all(site.url(path) in view for path in ("/a.png", "/b.png", "/film"))

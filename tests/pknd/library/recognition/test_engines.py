@@ -7,7 +7,9 @@ import subprocess
 from contextlib import closing
 from pathlib import Path
 
+import pypdfium2  # type: ignore[import-untyped]
 import pytest
+from PIL import Image, ImageDraw, ImageFont, ImageOps
 
 from pkn_protocol.control.recognition import RecognitionState
 from pkn_protocol.control.roles import RoleRequest
@@ -22,6 +24,7 @@ from tests.support.homes import occupy
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
+from tests.support.media_files import pdf
 from tests.support.page import browser_of
 from tests.support.recognition import hits, picture_of, publish, recording, scan, shown, speech
 from tests.support.released import ReleasedNode
@@ -80,7 +83,7 @@ async def test_one_member_recognises_the_teams_scans_and_screenshots(tmp_path: P
 
 
 @pytest.mark.needs("tesseract")
-async def test_work_resumes_behind_the_last_part_and_waits_for_a_missing_language(tmp_path: Path) -> None:
+async def test_work_resumes_behind_the_last_part_despite_a_missing_language(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as daemon:
         item = await publish(anna, scan(tmp_path / "book.pdf", "Preface", "Appendix"), "private")
@@ -93,11 +96,6 @@ async def test_work_resumes_behind_the_last_part_and_waits_for_a_missing_languag
         [obstacle] = (await turn_on(anna, scan_languages="en, yi")).obstacles
         assert "language pack yid" in obstacle.problem and obstacle.command
         assert [one.code for one in await daemon.library.recognition.alerts()] == ["recognition"]
-        await daemon.social.settings.set("recognise", "off")
-        await daemon.social.settings.unset("scan_languages")
-        await daemon.social.settings.set("recognise", "mine")
-    async with anna.running():
-        await settle()
         detail = await shown(anna, item)
         assert (detail.document_text or "").split() == ["Prior", "Appendix"] and not detail.missing_text
 
@@ -219,3 +217,93 @@ def test_a_member_on_0_5_stays_in_step_and_has_the_words_after_her_upgrade(tmp_p
         detail = olga.pkn("show", item)
         assert "leaflet" in detail["document_text"] and not detail["comments"]
         assert [hit["item"] for hit in olga.query("leaflet", "--local")] == [item]
+
+
+LETTER = (
+    "Dear members of the garden club,\nthe committee met on Monday and agreed\nthat the {} will be repaired."
+)
+
+
+@pytest.mark.needs("tesseract")
+async def test_poor_readings_get_a_second_attempt_and_the_rest_is_named(tmp_path: Path) -> None:
+    def letter(word: str) -> Image.Image:
+        return picture_of(LETTER.format(word), (850, 280))
+
+    window = Image.new("L", (500, 160), 247)
+    draw = ImageDraw.Draw(window)
+    draw.rectangle((0, 0, 140, 160), 45)
+    draw.text((170, 30), "The vendor will be repaired\n\nCurrency changed", 140, ImageFont.load_default(13))
+    window.save(tmp_path / "vendor.png")
+    for word, angle in (("fountain", 180), ("footpath", 98)):
+        letter(word).rotate(angle, Image.Resampling.BICUBIC, True, fillcolor=255).save(
+            tmp_path / f"{word}.png"
+        )
+    (mirrored := ImageOps.mirror(letter("gate"))).save(tmp_path / "mirror.png")
+    letter("shed").save(tmp_path / "shed.pdf", save_all=True, append_images=[mirrored], resolution=300)
+    Image.radial_gradient("L").save(tmp_path / "photo.jpg")
+    (tmp_path / "phone.heic").write_bytes(b"\0\0\0\x18ftypheic" + bytes(range(99)))
+    files = list(tmp_path.glob("*.*"))
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        items = {file.stem: await publish(anna, file, CIRCLE) for file in files}
+        state = await turn_on(anna)
+        for word in ("vendor", "fountain", "footpath", "shed"):
+            assert [hit.item for hit in await hits(bruno, f'"{word} will be repaired"')] == [items[word]]
+        assert {file.item for file in state.failed} == {items[name] for name in ("mirror", "shed", "phone")}
+        assert state.empty == 1 and not (await shown(bruno, items["mirror"])).document_text
+        for person, name, result, reason in (
+            (bruno, "vendor", "read", ""),
+            (bruno, "shed", "unreadable", "a part of it"),
+            (anna, "shed", "unreadable", "page 2"),
+            (anna, "phone", "unreadable", "HEIC"),
+            (anna, "photo", "no-words", "no writing"),
+        ):
+            outcome = (await shown(person, items[name])).recognition
+            assert outcome and outcome.result == result and reason in outcome.reason
+
+
+@pytest.mark.needs("tesseract")
+async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None:
+    stamp = "Copy from the town archive"
+    document = pypdfium2.PdfDocument(pdf(stamp))
+    page, picture = document[0], pypdfium2.PdfImage.new(document)
+    height = page.get_height()
+    page.set_mediabox(0, 0, 1.2 * height, height)
+    picture.set_bitmap(pypdfium2.PdfBitmap.from_pil(picture_of(LETTER.format("shed"), (1600, 800))))
+    picture.set_matrix(pypdfium2.PdfMatrix().scale(1.2 * height, 0.6 * height))
+    page.insert_obj(picture)
+    page.gen_content()
+    document.save(tmp_path / "wide.pdf")
+    async with (anna := Inside("Anna", tmp_path)).running():
+        item = await publish(anna, tmp_path / "wide.pdf", "private")
+        await turn_on(anna)
+        text = (await shown(anna, item)).document_text or ""
+        assert "shed will be repaired" in text and text.count(stamp) == 1
+
+
+@pytest.mark.needs("tesseract")
+@pytest.mark.needs("release")
+def test_an_upgrade_offers_a_better_reading_once_and_a_member_on_0_6_gets_it(tmp_path: Path) -> None:
+    picture_of(LETTER.format("shed"), (850, 280)).rotate(180).save(file := tmp_path / "turned.png")
+    (memo := tmp_path / "memo.amr").write_bytes(b"#!AMR\n" + bytes(range(99)))
+    with running(old := ReleasedNode("Anna", tmp_path, "0.6.0")):
+        old.pkn("team", "new", "aero")
+        item = old.pkn("publish", str(file), "--to", "aero")["item"]
+        old.pkn("publish", str(memo))
+        old.pkn("config", "set", "recognise", "mine")
+        wait_for("the nonsense", lambda: old.pkn("status")["recognition"]["done"] == 1, seconds=SECONDS)
+    with (
+        running(anna := InsideNode("Anna", tmp_path)),
+        running(olga := ReleasedNode("Olga", tmp_path, "0.6.0")),
+    ):
+        olga.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+        settle_nodes()
+        status = anna.run("status")
+        assert "may read 1 file better" in status.stdout + status.stderr
+        assert "upload it again" in anna.run("show", "memo.amr").stdout
+        assert anna.pkn("config", "recognise-again")["files"] == 1
+        wait_for("the words", lambda: bool(olga.query('"shed will"', "--local")), seconds=SECONDS)
+        assert olga.pkn("show", item)["document_text"].split() == LETTER.format("shed").split()
+        assert anna.pkn("status")["recognition"]["offered"] == 0
+        anna.pkn("config", "set", "recognise", "off")
+        anna.pkn("edit", "memo.amr", str(memo))
+        assert anna.pkn("show", "memo.amr")["media_type"] == "audio/amr"

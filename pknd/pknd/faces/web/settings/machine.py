@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -176,14 +177,20 @@ async def _change_meaning(request: web.Request) -> web.StreamResponse:
     return go_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")
 
 
-async def _recognition(request: web.Request) -> web.StreamResponse:
+async def _recognition(request: web.Request, **more: Any) -> web.StreamResponse:
     """Show the switch of the recognition of recordings and scans, and its progress."""
     face = request.app[FACE]
     state = await face.library.recognition.state()
-    return face.render(request, "recognition.html", state=state, readers=recognition.READERS)
+    return face.render(request, "recognition.html", state=state, readers=recognition.READERS, **more)
 
 
 async def _change_recognition(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.social.settings.set("recognise", field(await face.form(request), "files"))
-    return go_to("/recognition")
+    fields = await face.form(request)
+    if files := field(fields, "files"):
+        await face.social.settings.set("recognise", files)
+        return go_to("/recognition")
+    flags = (bool(field(fields, name)) for name in ("all", "decline", "confirmed"))
+    asked = recognition.AgainRequest(field(fields, "item") or None, *flags)
+    queued = await face.library.recognition.again(asked)
+    return go_to("/recognition") if asked.decline else await _recognition(request, asked=asked, queued=queued)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from contextlib import closing
 from typing import BinaryIO
@@ -13,7 +14,11 @@ from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.missing_text import Problem
 
 _DAY = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
+FEW_CHARS = 600
+"""A scan with more has been recognised by its maker."""
 _STAMP_CHARS = 80
+_MARGIN = 0.12
+"""The share of a page at each edge in which archives and scanners put their stamps."""
 
 
 def read_pdf(file: BinaryIO, found: Extraction) -> None:
@@ -38,14 +43,21 @@ def read_pdf(file: BinaryIO, found: Extraction) -> None:
 
 
 def is_scanned(page: PdfPage, text: str) -> bool:
-    """Tell whether pictures cover most of a page that has no text but a scanner's stamp.
+    """Tell whether pictures cover most of a page that has no text but stamps.
 
     A slide with a background has as little text, but is wider than high.
     """
-    chars, (width, height) = len("".join(text[: 10 * _STAMP_CHARS].split())), page.get_size()
-    if chars > _STAMP_CHARS or (chars and width > height):
+    if len(text) > FEW_CHARS:
         return False
-    return bool(sum(map(_area, page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))) >= width * height / 2)
+    (width, height), (left, bottom, right, top) = page.get_size(), page.get_bbox()
+    across, down = _MARGIN * (right - left), _MARGIN * (top - bottom)
+    with closing(page.get_textpage()) as typed:
+        inner = typed.get_text_bounded(left + across, bottom + down, right - across, top - down)
+    return len("".join(inner.split())) <= (0 if width > height else _STAMP_CHARS) and is_pictured(page)
+
+
+def is_pictured(page: PdfPage) -> bool:
+    return bool(sum(map(_area, page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))) >= math.prod(page.get_size()) / 2)
 
 
 def _area(picture: PdfObject) -> float:

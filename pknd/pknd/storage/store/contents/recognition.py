@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
+from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import SCAN, kind_of
+from pkn_protocol.records.recognised import SCAN, SPEECH, kind_of
+from pknd.formats.capture.files.media_types import PLAIN_BYTES, RECORDINGS
 from pknd.storage.store.index.file_uses import track_use
 from pknd.storage.store.records.lookup import COLUMNS, Held, get_row, held_of_row
+from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.settings import RECOGNISED_WITH
 
 _AT_ONCE = 500
-_WITHOUT_DECODER = ("image/heic", "image/heif", "image/jxl")
 _IN_SCOPE = (
     "record.head AND (record.signer = :device AND NOT coalesce(instr(record.audience, '/'), 0)"
     " OR record.audience IN (SELECT value FROM json_each(:teams))"
@@ -39,6 +43,24 @@ class Scope(NamedTuple):
         return {**self._asdict(), "teams": json.dumps([*self.teams])}
 
 
+class Job(NamedTuple):
+    """A file's row. Its migration explains the columns."""
+
+    is_done: bool = False
+    problem: str | None = None
+    no_words: str | None = None
+    asked: int = 0
+    agreed: bytes | None = None
+
+
+_JOB = ", ".join(Job._fields)
+
+
+def job_of(db: sqlite3.Connection, held: Held) -> Job:
+    query = f"SELECT {_JOB} FROM recognition WHERE record = ?"  # noqa: S608
+    return Job(*db.execute(query, (held.rowid,)).fetchone() or ())
+
+
 def new_files(db: sqlite3.Connection, scope: Scope) -> list[Held]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = 'file'"  # noqa: S608
@@ -49,6 +71,19 @@ def new_files(db: sqlite3.Connection, scope: Scope) -> list[Held]:
 
 
 def enqueue(db: sqlite3.Connection, files: Collection[Held]) -> None:
+    # A new title is no reason to read a file again.
+    db.executemany(
+        f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB})"  # noqa: S608
+        f" SELECT new.rowid, ?, is_offered, {_JOB} FROM record AS new CROSS JOIN record AS old"
+        " CROSS JOIN recognition ON record = old.rowid WHERE new.id = ? AND old.id = ?",
+        [
+            (_kind(held.record), held.record.id, old.record.id)
+            for held in files
+            if held.record.item
+            for old in sorted(records_of(db, held.record.item), key=lambda old: -old.rowid)
+            if old.record.is_item and body_of(old.record).payload == body_of(held.record).payload
+        ],
+    )
     db.executemany(
         "INSERT OR IGNORE INTO recognition (record, kind) SELECT rowid, ? FROM record WHERE id = ?",
         [(_kind(held.record), held.record.id) for held in files],
@@ -59,19 +94,22 @@ def enqueue(db: sqlite3.Connection, files: Collection[Held]) -> None:
 
 
 def _kind(version: Record) -> str | None:
-    payload = body_of(version).payload
-    return None if payload is None or payload.type in _WITHOUT_DECODER else kind_of(version)
+    item = body_of(version)
+    is_mistyped = (
+        item.payload and item.payload.type == PLAIN_BYTES and suffix_of(item.name or "") in RECORDINGS
+    )
+    return SPEECH if is_mistyped else kind_of(version)
 
 
 def next_file(
     db: sqlite3.Connection, scope: Scope, kinds: Collection[str], absent: Collection[int]
 ) -> Held | None:
-    """Choose a waiting file: those that are here first, then the quick scans, then the newest."""
+    """Choose a waiting file: those that are here first, then new ones, then scans, then the newest."""
     row = db.execute(
         f"SELECT record.rowid {_QUEUE} AND NOT is_done"  # noqa: S608
         " AND recognition.kind IN (SELECT value FROM json_each(:kinds))"
         " AND (complete OR record.rowid NOT IN (SELECT value FROM json_each(:absent)))"
-        f" ORDER BY complete DESC, recognition.kind = '{SCAN}' DESC, record.rowid DESC LIMIT 1",
+        f" ORDER BY complete DESC, asked, recognition.kind = '{SCAN}' DESC, record.rowid DESC LIMIT 1",
         {**scope.values, "kinds": json.dumps([*kinds]), "absent": json.dumps([*absent])},
     ).fetchone()
     return None if row is None else get_row(db, row[0])
@@ -82,26 +120,47 @@ def is_in_scope(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
     return db.execute(query, {**scope.values, "id": held.record.id}).fetchone() is not None
 
 
-def note_outcome(db: sqlite3.Connection, held: Held, problem: str | None) -> None:
+def note_outcome(db: sqlite3.Connection, held: Held, job: Job) -> None:
+    """End a job, unless the user has asked for it again meanwhile."""
     db.execute(
-        "UPDATE recognition SET is_done = 1, problem = ?"
-        " WHERE record = (SELECT rowid FROM record WHERE id = ?)",
-        (problem, held.record.id),
+        "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?"
+        " WHERE record = (SELECT rowid FROM record WHERE id = ?) AND asked = ?",
+        (job.problem, job.no_words, job.agreed or b"", held.record.id, job.asked),
     )
 
 
-def retry_failed(db: sqlite3.Connection) -> None:
-    db.execute("DELETE FROM recognition WHERE problem NOT NULL")
+def note_engines(db: sqlite3.Connection, names: Mapping[str, str]) -> None:
+    """Offer the finished files of a kind again if its languages or its model have changed."""
+    for kind, name in names.items():
+        if RECOGNISED_WITH.of(kind).get(db) not in (None, name):
+            db.execute("UPDATE recognition SET is_offered = 1 WHERE is_done AND kind = ?", (kind,))
+        RECOGNISED_WITH.of(kind).put(db, name)
 
 
-def progress(db: sqlite3.Connection, scope: Scope) -> tuple[int, int, int]:
-    """Count the files that are done, all files, and the waiting ones whose content is missing."""
-    query = f"SELECT total(is_done), count(*), total(NOT (is_done OR complete)) {_QUEUE}"
-    done, total, absent = db.execute(query, scope.values).fetchone()
-    return int(done), total, int(absent)
+def queued_rows(db: sqlite3.Connection, scope: Scope, *, offered: bool = False) -> list[int]:
+    return [
+        row
+        for (row,) in db.execute(f"SELECT record.rowid {_QUEUE} AND is_offered >= {offered:d}", scope.values)
+    ]
+
+
+def ask_again(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Collection[Cid]) -> None:
+    """Queue some versions again, and end the offer for these and the `answered` ones."""
+    version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
+    db.executemany(f"UPDATE recognition SET is_offered = 0 {version}", zip((*agreed, *answered)))  # noqa: S608
+    db.executemany(
+        f"UPDATE recognition SET is_done = 0, asked = asked + 1, agreed = ?2 {version}",  # noqa: S608
+        agreed.items(),
+    )
+
+
+def progress(db: sqlite3.Connection, scope: Scope) -> list[int]:
+    """Count the files that are done, all, waiting for their content, without words, and offered."""
+    sums = "total(is_done), count(*), total(NOT (is_done OR complete)), total(is_done AND no_words NOT NULL)"
+    return list(map(int, db.execute(f"SELECT {sums}, total(is_offered) {_QUEUE}", scope.values).fetchone()))
 
 
 def problems(db: sqlite3.Connection, scope: Scope) -> list[tuple[int, str]]:
     """List the rows of the files that lack some words, with the reasons, newest first."""
-    query = f"SELECT record.rowid, problem {_QUEUE} AND problem NOT NULL ORDER BY 1 DESC"
+    query = f"SELECT record.rowid, problem {_QUEUE} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
     return db.execute(query, scope.values).fetchall()

@@ -15,7 +15,8 @@ from pknd.storage.store.index.file_uses import is_unlinked, track_use
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.awaited_texts import match_again
 from pknd.storage.store.records.lookup import COLUMNS, decoded, get, held_of_row
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.settings import OWNER_SQL
 
 NO_PART = f"mark IS NOT '{MARK}'"
 """SQL that leaves the comments with recognised words out."""
@@ -55,6 +56,11 @@ def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
     )
 
 
+def has_room(db: sqlite3.Connection, item: Cid, parts: int) -> bool:
+    """Tell whether a file's oldest parts, which may be corrections, would still be read after some more."""
+    return bool(db.execute(f"SELECT count(*) FROM {_PARTS}", (item,)).fetchone()[0] + parts <= _MOST_PARTS)  # noqa: S608
+
+
 def has_content_of(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
     """Tell whether a held version of the same item has the same payload."""
     held = get(db, cid)
@@ -83,7 +89,12 @@ def reindex_words(db: sqlite3.Connection, part: Record) -> None:
     is_lost = not db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (part.id,)).fetchone()
     if is_lost:
         heads = "SELECT rowid FROM record WHERE item = ? AND head"
-        db.execute(f"DELETE FROM recognition WHERE record IN ({heads})", (part.item,))  # noqa: S608
+        db.execute(f"UPDATE recognition SET is_done = 0 WHERE record IN ({heads})", (part.item,))  # noqa: S608
+    elif {"cleaned", "reading"} <= dict(part.extra).keys() and (held := current_version(db, part.item_id)):
+        late = [(late.id,) for late in stored_words(db, held.record).late]
+        own = f"SELECT id, audience, scope FROM record WHERE id = ? AND author = {OWNER_SQL}"  # noqa: S608
+        db.executemany(f"INSERT OR IGNORE INTO dropped_part {own}", late)
+        is_lost = bool(late)
     reindex_file(db, part.item_id, has_lost_words=is_lost)
 
 

@@ -1,0 +1,103 @@
+"""One reading of a page by tesseract, and the measures by which it is judged."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import groupby
+from statistics import fmean, median_low
+from typing import NamedTuple
+
+import numpy as np
+
+from pkn_protocol.text.passages import UNSPACED
+from pknd.formats.media.reader import Pixels
+
+WORD = re.compile(rf"[{UNSPACED}]|\w{{3,}}")
+_BROKEN_WORD = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
+_WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\s(?=[{UNSPACED}])")
+_COLUMNS = 12
+_LIKELY, _SURE, _CERTAIN = 60, 80, 90
+"""Confidences from 0 to 100. Of a page upside down, about a tenth of the letters are sure."""
+_LEGIBLE, _GOOD = 0.35, 0.75
+"""Shares of the letters that are sure."""
+_SMALL_PIXELS = 16
+_CONTRAST = 40
+"""Steps of grey at the edge of a letter. A scanner's grain has fewer."""
+_MOST_POINTS = 20_000
+_SKEWS = np.arange(-20, 20.5, 0.5)
+_LEAST_SKEW = 1.5
+"""Degrees. tesseract copes with less."""
+
+
+class Word(NamedTuple):
+    paragraph: tuple[str, str]
+    line: str
+    box: tuple[int, ...]
+    confidence: float
+    text: str
+
+
+class Reading:
+    def __init__(self, page: Pixels, table: str) -> None:
+        rows = (line.split("\t") for line in table.splitlines())
+        self._all = [
+            Word((row[2], row[3]), row[4], tuple(map(int, row[6:10])), float(row[10]), row[11])
+            for row in rows
+            if len(row) == _COLUMNS and row[0] == "5" and row[11].strip()
+        ]
+        # The grain of a photo gives many shorter ones.
+        self.words = words = [word for word in self._all if WORD.search(word.text)]
+        self.sure = sum(len(word.text) for word in words if word.confidence >= _SURE)
+        self._share = self.sure / max(sum(len(word.text) for word in words), 1)
+        self.is_legible = self._share >= _LEGIBLE
+        guess = max(page.width, page.height, 1200) // 100
+        self.letters = max(median_low(min(word.box[2:]) for word in words), 1) if words else guess
+        """Their usual height in pixels."""
+        grey = np.frombuffer(page.grey, np.uint8).reshape(page.height, -1)[::2, ::2].astype(np.int16)
+        # Letters have corners, and the lines of tables and panels have few.
+        self._corners = np.abs(np.diff(np.diff(grey, axis=0))) > _CONTRAST
+        missed = self._corners.copy()
+        for left, top, width, height in (word.box for word in self._all):
+            missed[
+                max(top // 2 - 2, 0) : (top + height) // 2 + 2,
+                max(left // 2 - 2, 0) : (left + width) // 2 + 2,
+            ] = False
+        self.covered = 1 - int(missed.sum()) / max(int(self._corners.sum()), 1)
+        """The share of the page's detail that lies within words."""
+
+    def is_good(self, covered: float) -> bool:
+        is_blank = not (self.words or self._corners.any())
+        return is_blank or (
+            self._share >= _GOOD and self.letters >= _SMALL_PIXELS and self.covered >= covered
+        )
+
+    def skew(self) -> float:
+        """Find the angle at which the lines of text stand out most, across the page or down it."""
+        points = np.argwhere(self._corners)
+        if not len(points := points[:: len(points) // _MOST_POINTS + 1]):
+            return 0
+
+        def sharpness(degrees: float) -> int:
+            places = points @ [np.cos(np.radians(degrees)), -np.sin(np.radians(degrees))]
+            return int((np.diff(np.bincount((places - places.min() + 0.5).astype(int) // 2)) ** 2).sum())
+
+        angle = float(max(_SKEWS, key=lambda skew: max(sharpness(skew), sharpness(skew + 90))))
+        return angle if abs(angle) >= _LEAST_SKEW else 0
+
+    def paragraphs(self, *, is_strict: bool = False) -> Iterator[str]:
+        """Yield the paragraphs that are no nonsense. Lines stay, since the check for secrets reads them."""
+        for _, group in groupby(self._all, key=lambda word: word.paragraph):
+            words = list(group)
+            scores = [word.confidence for word in words if WORD.search(word.text)] or [0]
+            if is_strict or not self.is_legible:
+                is_sound = fmean(scores) >= _CERTAIN and (self.is_legible or len(scores) > 1)
+            else:
+                is_sound = fmean(scores) >= _LIKELY or max(scores) >= (
+                    _LIKELY if self._share >= _GOOD else _SURE
+                )
+            if is_sound:
+                lines = (
+                    " ".join(word.text for word in line) for _, line in groupby(words, lambda word: word.line)
+                )
+                yield _WITHIN_UNSPACED.sub("", _BROKEN_WORD.sub("", "\n".join(lines)))

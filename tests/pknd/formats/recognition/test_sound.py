@@ -1,0 +1,59 @@
+"""The sound that reaches the model, from films as programs and cameras write them."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.recognition.programs import FileFailed, NoSound, Runner
+from pknd.formats.recognition.sound import COUNT_BYTES, RATE, windows
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("speech")]
+SOURCES = ("color=s=16x16:r=30", "sine=400:r=16000", "sine=900:r=16000", "anullsrc")
+DUBBED = "-metadata:s:a:0 language=eng -metadata:s:a:1 language=deu"
+
+
+def film(file: Path, options: str) -> bytes:
+    inputs = " ".join(f"-f lavfi -i {source}" for source in SOURCES)
+    subprocess.run([*f"ffmpeg -v error {inputs} -t 10 -map 0 {options}".split(), file], check=True)
+    return file.read_bytes()
+
+
+def heard(data: bytes, start: int = 0, stop: int | None = None) -> tuple[int, set[int]]:
+    """Return the seconds and the pitches of the sound."""
+    found = windows(
+        Runner(), "ffmpeg", reader_of(data), len(data), start, stop, (b"\x7f" * COUNT_BYTES).__add__
+    )
+    samples = np.frombuffer(b"".join(sound for *_, sound in found), "<i2")
+    levels = np.abs(np.fft.rfft(samples[RATE : 2 * RATE])) / RATE
+    return round(len(samples) / RATE), {pitch for pitch in (400, 900) if levels[pitch] > 200}
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "pitches"),
+    [
+        ("fragments.mp4", "-map 1 -g 250 -movflags frag_keyframe+empty_moov", {400}),
+        ("tracks.mkv", "-map 3 -map 1 -map 2", {400, 900}),
+        ("dubbed.mp4", f"-map 1 -map 2 {DUBBED}", {400}),
+        ("opposite.mkv", "-map 1 -af pan=stereo|c0=c0|c1=-1*c0", {400}),
+        ("camera.m2ts", "-map 1 -c:a ac3", {400}),
+    ],
+)
+def test_the_whole_sound_is_heard(tmp_path: Path, name: str, options: str, pitches: set[int]) -> None:
+    assert heard(film(tmp_path / name, options)) == (10, pitches)
+
+
+def test_a_stretch_of_a_film_without_a_brand(tmp_path: Path) -> None:
+    data = film(tmp_path / "old.mov", "-map 1 -c:a pcm_s16le").replace(b"ftyp", b"free", 1)
+    assert heard(data, 3, 7) == (4, {400})
+
+
+def test_silence_is_told_from_a_film_without_sound(tmp_path: Path) -> None:
+    with pytest.raises(FileFailed, match="silent"):
+        heard(film(tmp_path / "silent.mp4", "-map 3"))
+    with pytest.raises(NoSound):
+        heard(film(tmp_path / "mute.mp4", ""))
