@@ -691,7 +691,9 @@ CREATE TABLE peer (
     bytes_in INTEGER NOT NULL DEFAULT 0,
     bytes_out INTEGER NOT NULL DEFAULT 0,
     violations INTEGER NOT NULL DEFAULT 0,
-    refused_until INTEGER NOT NULL DEFAULT 0
+    refused_until INTEGER NOT NULL DEFAULT 0,
+    address_book TEXT NOT NULL DEFAULT '{}',
+    public_address TEXT
 ) WITHOUT ROWID;
 
 CREATE TABLE period_sum (

@@ -224,6 +224,10 @@ class Network(ABC):
 
         return asyncio.SelectorEventLoop()
 
+    def address_events(self) -> socket | None:
+        """Open a socket that receives a message when an address changes; None if the caller must poll."""
+        return None
+
     def allow_rebinding(self, listener: socket) -> None:
         """Let a listener take a port whose last connections are still closing, but no port in use."""
 

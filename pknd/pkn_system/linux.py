@@ -16,12 +16,16 @@ from pkn_system.interface import Icon
 from pkn_system.posix import Posix
 
 if TYPE_CHECKING:
+    from socket import socket
+
     from pkn_system.notifiers.interface import Notifier
 
 _THREAD_NICENESS = 5
 """A third of the weight of the event loop's thread: new records wait less while large contents are read."""
 _ARENAS = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
+_ADDRESS_GROUPS = 0x110
+"""`RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR` of rtnetlink(7)."""
 _SILENT = ("nfs", "cifs", "smb", "9p", "afs", "ceph", "glusterfs", "davfs", "vboxsf", "vmhgfs", "fuse.")
 """Beginnings of types of file systems that other machines write to."""
 _LOCAL = ("fuse.ext", "fuse.ntfs", "fuse.exfat", "fuse.gocryptfs", "fuse.encfs", "fuse.mergerfs")
@@ -103,6 +107,14 @@ class Linux(Posix):
         from pkn_system.gateways import gateway_of_linux
 
         return gateway_of_linux(Path("/proc/net/route").read_text("ascii", "replace"))
+
+    def address_events(self) -> socket | None:
+        from socket import AF_NETLINK, SOCK_NONBLOCK, SOCK_RAW, socket
+
+        with suppress(OSError), socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK) as events:
+            events.bind((0, _ADDRESS_GROUPS))
+            return events.dup()
+        return None
 
     def firewalls(self, root: Path) -> Iterator[str]:
         ufw = root / "etc" / "ufw" / "ufw.conf"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 
+from pkn_protocol.control.status import SettingSource
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
@@ -61,8 +62,9 @@ class Daemon:
         self.faces = faces = FacesWing(storage, social, network, library, finding, transfer, self.stop)
         loops = network.loops | library.loops | finding.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
-        await network.directory.recall(network.candidates)
-        await network.channel.start(storage.config.config.listen, finding.peer_handlers)
+        await network.directory.recall()
+        may_wait = (await storage.config.setting("listen")).source is SettingSource.FILE
+        await network.channel.start(storage.config.config.listen, finding.peer_handlers, may_wait=may_wait)
         log.event("daemon.listening", address=" ".join(network.directory.listening()))
         try:
             async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):

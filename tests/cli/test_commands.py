@@ -755,7 +755,7 @@ def test_peers_are_a_table(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     ("announcement", "told"),
     [
         (Announcement.OFF, "pkn config set mdns true"),
-        (Announcement.SEEN, "sent and received"),
+        (Announcement.SEEN, "does not show"),
         (Announcement.NOT_SEEN, "may block multicast"),
         (Announcement.WAITING, "no result yet"),
     ],

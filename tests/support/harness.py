@@ -165,7 +165,8 @@ class Node(AnyNode):
     def launch(self) -> None:
         self.home.parent.mkdir(parents=True, exist_ok=True)
         arguments = [
-            *("--home", str(self.home), "--listen", self.listen),
+            *("--home", str(self.home)),
+            *(("--listen", self.listen) if self.listen else ()),
             *(("--web",) if self.asks_name else ("--name", self.name)),
             *(() if self.mdns else ("--no-mdns",)),
             *("--log-level", "debug"),

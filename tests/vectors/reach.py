@@ -20,6 +20,7 @@ OFFER = m.Offer(40_000, ("203.0.113.7", "2001:db8::7"), (("203.0.113.7", 7867), 
 ENVELOPES = (
     m.Envelope(m.Seek((SOUGHT,), (SOUGHT,), (HANDLE,))),
     m.Envelope(m.Present((CONTACT,), "198.51.100.2", OFFER.listeners, trusts=True, helper=True)),
+    m.Envelope(m.Present(trusts=True, public=("pkn.example.org", 7867))),
     m.Envelope(m.Introduce(CONTACT.device, OFFER), request=1),
     m.Envelope(m.Meet(OFFER, CONTACT, 21), request=1),
     m.Envelope(m.Relay(CONTACT.device), request=1),

@@ -23,7 +23,7 @@ from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_ref
-from pkn_cli.output.tables import print_table
+from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.readable import offer_privacy
 from pkn_protocol.control.circles import Circle
@@ -161,9 +161,7 @@ def _welcome(app: App, circle: Circle) -> None:
 
 
 def _print_problems(found: Joining) -> None:
-    if found.problems:
-        rows = [[one.address, one.problem] for one in found.problems]
-        print_table(["address", "problem"], rows, flexible=1)
+    print_fields([(harmless(way.address) or "problem", harmless(way.problem)) for way in found.problems])
 
 
 def _list(app: App) -> None:

@@ -14,12 +14,12 @@ from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, Peers, PeerState
+from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, PeerAddress, Peers, PeerState
 
 _ANNOUNCED = {
     Announcement.OFF: "off ({pkn} config set mdns true turns it on)",
     Announcement.WAITING: "sent; no result yet",
-    Announcement.SEEN: "sent and received: multicast works on this machine",
+    Announcement.SEEN: "sent; this does not show that the network passes it on",
     Announcement.NOT_SEEN: "sent but not received: this network or a firewall may block multicast",
 }
 
@@ -34,13 +34,16 @@ _ANNOUNCED = {
 def peers(app: App, device: str | None) -> None:
     """List the peers that your daemon knows.
 
-    The state says whether a connection is direct, or through which friend it goes.
+    The state says whether a connection is direct, or through which friend it goes. Computers that were seen
+    on this network but not reached follow. The details list each address with its last outcome.
 
     If there are none, the command shows where your daemon listens, whether announcements work on this
     network, and what to try.
     """
     if device is None:
-        _print_all(app, app.answer(PEERS))
+        known = app.answer(PEERS)
+        _print_all(app, known)
+        _print_obstacles(app, known)
         return
     try:
         print_peer(app.answer(PEER.of(device)))
@@ -56,16 +59,14 @@ def _print_all(app: App, known: Peers) -> None:
     if not known.peers:
         announced = "off, by the setting hidden" if known.hidden else _ANNOUNCED[known.announcement]
         app.say("No peers yet.")
+        hint = known.hint or f"{typed()} connect HOST[:PORT] with the address of another person's machine"
+        # An alert has the cause, and other advice would mislead.
         print_fields(
             [
                 ("listens on", harmless(", ".join(known.listen)) or "no address"),
-                ("announcement", announced.format(pkn=typed())),
-                *reach_fields(known.reach),
-                (
-                    "try",
-                    harmless(known.hint)
-                    or f"{typed()} connect HOST[:PORT] with the address of another person's machine",
-                ),
+                ("announcement", "" if known.alerts else announced.format(pkn=typed())),
+                *reach_fields(None if known.alerts or known.unreached else known.reach),
+                ("try", "" if known.alerts or known.unreached else harmless(hint)),
             ]
         )
         return
@@ -87,9 +88,28 @@ def _print_all(app: App, known: Peers) -> None:
         flexible=1,
         spare=(7, 5, 6, 2),
     )
-    if known.reach is not None:
+    if known.reach is not None and not known.alerts:
         advice = f"; {known.reach.advice}" if known.reach.advice else ""
         app.advise(harmless(f"From the internet: {known.reach.summary}{advice}"))
+
+
+def _print_obstacles(app: App, known: Peers) -> None:
+    """Print to standard error, so that scripts find the table alone."""
+    for peer in known.unreached:
+        name = peer.name or "A computer"
+        app.note(f"{name} was seen on this network {ago(peer.seen)}, but not reached")
+        app.note(f"  {_outcome(peer.address_book[0])}")
+    for alert in known.alerts:
+        app.note(f"{alert.text}; {alert.next or alert.hint}")
+    if known.peers and known.hint:
+        app.note(f"this network: {known.hint}")
+
+
+def _outcome(entry: PeerAddress) -> str:
+    parts = [f"connected {ago(entry.worked)}"] if entry.worked else []
+    if entry.failing:
+        parts += [f"failed {ago(entry.failed or 0)}: {entry.error}", entry.hint]
+    return harmless(f"{entry.address} ({entry.origin}) {'; '.join(filter(None, parts)) or 'not tried'}")
 
 
 def print_peer(peer: Peer) -> None:
@@ -103,7 +123,8 @@ def print_peer(peer: Peer) -> None:
             ("state", _state(peer)),
             ("last seen", "" if peer.last_seen is None else moment(peer.last_seen)),
             ("round trip", _rtt(peer)),
-            ("addresses", harmless(", ".join(peer.addresses))),
+            ("addresses", "" if peer.address_book else harmless(", ".join(peer.addresses))),
+            *(("address", _outcome(entry)) for entry in peer.address_book),
             ("found", peer.found.value),
             ("version", harmless(peer.version or "")),
             ("items here", str(peer.items)),

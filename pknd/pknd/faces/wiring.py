@@ -83,7 +83,7 @@ class FacesWing:
         report.add_check(network.mirror.alerts)
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
-        report.add_check(network.discovery.alerts, slow=True)
+        report.add_check(network.directory.alerts)
         report.add_check(transfer.folders.alerts)
         report.add_check(network.port_mapper.alerts)
         report.add_check(self.newer_releases.alerts)

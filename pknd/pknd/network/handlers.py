@@ -146,5 +146,6 @@ class PeerHandlers:
         self.wing.dialer.lost(connection.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.ended(connection)
         self.live.ended(connection)
+        self.wing.note_leftover()
         self.wing.clocks.gone(connection.peer.device)
         self.wing.late_writes.begin(self.wing.directory.note_end(connection))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
 from pkn_protocol.channel.errors import CloseCode
@@ -12,10 +13,13 @@ from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
+from pkn_system import system
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
+from pknd.base.threads import release_free_memory
 from pknd.base.version import AGENT
 from pknd.network.channel.network import HIDDEN, Network
+from pknd.network.channel.ports import AddressAbsent
 from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
@@ -39,8 +43,9 @@ from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.conduct import Conduct
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.lookout import Lookout
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
-from pknd.network.peers.network_watch import NetworkWatch
+from pknd.network.peers.network_watch import POLL_SECONDS, NetworkWatch
 from pknd.network.peers.redating import Redating
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
@@ -63,6 +68,8 @@ from pknd.storage.store.social.people import device_record
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
+_MOST_LEFTOVERS = 16
+"""Ended connections and mDNS engines. Their buffers lie in cycles, which an idle daemon seldom collects."""
 
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
@@ -80,6 +87,7 @@ class NetworkWing:
         env, config, people, max_disk = storage.env, storage.config, social.people, storage.max_disk
         self._env, self._config, self._social = env, config, social
         self.channel = channel
+        self._leftovers = 0
         self.late_writes = Tasks(_write_failed)
         """Short writes that nobody waits for. The store finishes them before it closes."""
         self.conduct = Conduct(env, self.late_writes.begin)
@@ -104,10 +112,13 @@ class NetworkWing:
             known=candidates.devices,
             describe=candidates.describe,
             shuns=lambda key: self._hiding.shuts_out(candidates.author(key)),
+            wall=env.now,
         )
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
+        channel.is_denied = self.discovery.is_denied
+        self._lookout = lookout = Lookout(env.monotonic)
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
         self.directory = PeerDirectory(
             env,
@@ -117,6 +128,8 @@ class NetworkWing:
             channel,
             dialer,
             self.discovery,
+            candidates,
+            lookout,
             reachability=ReachReport(config, people, channel, reach, self.port_mapper),
             meeting_problem=reach.meetings.problem,
         )
@@ -142,6 +155,7 @@ class NetworkWing:
             self.introducers,
             self.port_mapper,
             self._compare,
+            lookout,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
         self.caught_up_with_devices = partial(
@@ -156,9 +170,7 @@ class NetworkWing:
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
         self._discovering = asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
-        self.joining = Joining(
-            env, people, channel, self.introducers, changes, ways, reached=self.directory.reached
-        )
+        self.joining = Joining(env, people, channel, self.introducers, changes, ways, self.directory, lookout)
         self.seats = SeatRequests(env, channel)
         self.joins = Joins(env, people, self.joining)
         self.mailboxes = Mailboxes(
@@ -207,6 +219,8 @@ class NetworkWing:
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "redate": self.redating.run,
+            "lookout": partial(lookout.run, self._search, self._expects_guests),
+            "listen": self._await_address,
             "watch": self._watch,
             "maintain": self._keep_maintaining,
         }
@@ -236,6 +250,11 @@ class NetworkWing:
                 self._social.people.release_keys([one for one in records if one.kind != "grant"])
             )
 
+    def note_leftover(self) -> None:
+        self._leftovers += 1
+        if self._leftovers % _MOST_LEFTOVERS == 0:
+            asyncio.get_running_loop().run_in_executor(None, release_free_memory)
+
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""
         await self.candidates.learn()
@@ -259,6 +278,24 @@ class NetworkWing:
             await asyncio.sleep(MAINTENANCE_SECONDS)
             await self.maintain()
 
+    def _search(self) -> None:
+        self.discovery.ask(self.dialer.settled_instances())
+        if self._lookout.is_waiting:
+            self.dialer.hurry()
+            self.joining.hurry()
+
+    async def _expects_guests(self) -> bool:
+        """Tell whether an invitation is open, on either side, that mDNS may help with."""
+        is_joining = not all(attempt.is_over for attempt in self.joining.attempts.values())
+        return "mdns" in self.loops and (is_joining or await self._hiding.expects_guests())
+
+    async def _await_address(self) -> None:
+        while absent := self.channel.absent:
+            await asyncio.sleep(POLL_SECONDS)
+            with suppress(AddressAbsent):
+                await self.channel.listen(absent)
+                await self._moved("listening")
+
     async def _watch(self) -> None:
         """Reconnect after the machine slept, or has other addresses."""
         watch = NetworkWatch(
@@ -266,11 +303,13 @@ class NetworkWing:
             monotonic=self._env.monotonic,
             addresses=interface_addresses,
             changed=self._moved,
+            events=system.address_events,
         )
         await watch.run()
 
     async def _moved(self, reason: str) -> None:
         log.event("network.changed", reason=reason)
+        self.note_leftover()
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
             self.sync.reconnect()
@@ -278,15 +317,16 @@ class NetworkWing:
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.channel.check_all()
         self.port_mapper.look_again()
-        await self._discover()
-        self.dialer.retry_all()
+        self._lookout.renew()
+        self.dialer.retry_all(has_moved=True)
         self.joining.retry_all()
+        await self._discover()
         self.mailboxes.hurry()
         await self.reach.network_changed()
 
     async def _discover(self) -> None:
         """Begin to look for peers by mDNS, or do so afresh."""
-        if "mdns" in self.loops:
+        if "mdns" in self.loops and not self.channel.absent:
             async with self._discovering:
                 config = self._config.config
                 await self.discovery.restart(
@@ -311,6 +351,7 @@ class NetworkWing:
         await self.sync.people_changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
+        self._lookout.wake.set()  # Another admin may have made a link.
         await self.choose_neighbours()
         await self._close_strangers(dialled_too=False)
         await self.reach.consent_changed()
@@ -322,7 +363,7 @@ class NetworkWing:
             await self._social.people.refresh()
             await self._social.people.changed.tell()
         if ADDRESS in topics:
-            await self.directory.recall(self.candidates)
+            await self.directory.recall()
 
     async def _config_changed(self, config: Config) -> None:
         if config.hidden != self._was_hidden:

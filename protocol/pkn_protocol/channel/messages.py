@@ -621,6 +621,8 @@ class Present:
     trusts: bool = False
     helper: bool = False
     colleagues: tuple[tuple[Contact, Endpoint], ...] = ()
+    public: Endpoint | None = None
+    """The lasting address that the sender's user has set. Its host may be a name."""
 
 
 @value_class

@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.kinds import Trust as Trust
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route
-from pkn_protocol.control.status import Fetching
+from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.values import dataclass
 
 
@@ -33,6 +33,33 @@ class Announcement(StrEnum):
     WAITING = "waiting"
     SEEN = "seen"
     NOT_SEEN = "not-seen"
+
+
+@dataclass(frozen=True, slots=True)
+class PeerAddress:
+    """An address with its last success and its last error, at `worked` and `failed` in ms since the epoch.
+
+    `origin` is a value of `Found`, `invitation`, or `public` for the peer's own setting. `failing` says that
+    the error came last, and `hint` is its next step.
+    """
+
+    address: str
+    origin: str
+    worked: int | None = None
+    failed: int | None = None
+    failing: bool = False
+    error: str | None = None
+    hint: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class UnreachedPeer:
+    """A computer that was `seen` on this network, and is not reached. `device` is set if it was ever met."""
+
+    device: str | None
+    name: str | None
+    seen: int
+    address_book: tuple[PeerAddress, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +95,8 @@ class Peer:
     circles: tuple[str, ...] = ()
     former_circles: tuple[str, ...] = ()
     met_in: tuple[str, ...] = ()
+    address_book: tuple[PeerAddress, ...] = ()
+    """All its addresses, the best first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +110,9 @@ class Peers:
     reach: Reachability | None = None
     hidden: bool = False
     """The setting `hidden` is on, which turns the announcement off."""
+    unreached: tuple[UnreachedPeer, ...] = ()
+    alerts: tuple[Alert, ...] = ()
+    """This computer's own troubles with the network."""
 
 
 @dataclass(frozen=True, slots=True)

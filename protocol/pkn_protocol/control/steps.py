@@ -120,6 +120,10 @@ class NoticeCode(Enum):
     ONLY_DATES = auto()
     CONTENT_NOT_HERE = auto()
     TEAMS_MAY_LACK = auto()
+    UNKNOWN_HOST = auto()
+    NO_ROUTE = auto()
+    NO_NETWORK = auto()
+    DIAL_DENIED = auto()
 
     def marks(self, *texts: object) -> bool:
         """Tell whether any of these is a notice with this code."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import lru_cache
@@ -111,6 +112,16 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
     if source is None or is_public(named_at) or ip.is_link_local or ip.is_multicast or ip.is_unspecified:
         return False
     return source.is_loopback if ip.is_loopback else isinstance(ip, IPv4Address)
+
+
+def may_keep(host: str, port: int, *, named_at: str) -> bool:
+    """Tell whether a peer's public address is dialled. Its host may be a name."""
+    if _parsed(host) is not None:
+        return "%" not in host and may_follow(host, port, named_at=named_at)
+    # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.
+    is_name = re.fullmatch(r"([a-z0-9-]{1,63}\.)*[a-z][a-z0-9-]{0,62}", host) is not None
+    is_inside = f".{host}".endswith(".localhost") and not is_loopback(named_at)
+    return is_name and not is_inside and (port >= _LEAST_PORT or port == _TLS_PORT)
 
 
 def _ipv4(hosts: Iterable[str]) -> set[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import itertools
 import os
 import socket
@@ -32,11 +33,14 @@ from pknd.network.channel.tunnels import ProxyFailed, Tunnel
 _RESET = Notice("connection reset by peer", code=NoticeCode.CROWDED)
 _CLOSED = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
 _SLOW = Notice("the handshake took too long", code=NoticeCode.CROWDED)
+DENIED = Notice("this system denies pkn the connection", code=NoticeCode.DIAL_DENIED)
 NONCE_BYTES = 32
 _PROXY_HEAD_START_SECONDS = 1.0
 _BOTH_WAYS_SECONDS = 6.5
 """Less than the patience of `pkn join` and `pkn connect`, so that they can name the proxy."""
 FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
+Turn = Callable[[], Awaitable[None]]
+"""Awaited once the listener has answered, before the handshake."""
 
 
 @value_class
@@ -143,6 +147,7 @@ class DialClient:
         check: Callable[[PeerAuthenticated], None],
         over: socket.socket | None = None,
         person: AuthorId | None = None,
+        turn: Turn | None = None,
     ) -> Dialled:
         """Connect and authenticate; `known` gives the `device` record of a device if it is held, and is not
         waited for: what it has not given when the proof is made, the listener sends. `check` may refuse the
@@ -160,6 +165,8 @@ class DialClient:
         try:
             certificate = _certificate(websocket)
             key = DeviceId(_key(certificate))
+            if turn is not None:
+                await turn()
             async with asyncio.timeout(self._limits.handshake_seconds), _begun(known, key) as held:
                 handshake = ClientHandshake(
                     local,
@@ -325,7 +332,13 @@ def _os_reason(error: OSError) -> str:
     if isinstance(error, ssl.SSLError):
         return "the program there does not support TLS 1.3"
     if isinstance(error, socket.gaierror):
-        return "unknown host name"
+        return Notice("unknown host name", code=NoticeCode.UNKNOWN_HOST)
+    if isinstance(error, PermissionError):
+        return DENIED
+    if error.errno in (errno.EHOSTUNREACH, errno.EHOSTDOWN):
+        return Notice("no route to host", code=NoticeCode.NO_ROUTE)
+    if error.errno in (errno.ENETUNREACH, errno.ENETDOWN):
+        return Notice("network is unreachable", code=NoticeCode.NO_NETWORK)
     if isinstance(error, ConnectionResetError | BrokenPipeError):
         return _RESET
     if isinstance(error, ConnectionRefusedError):

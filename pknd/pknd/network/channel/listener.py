@@ -92,7 +92,7 @@ class Listener:
 
     async def start(self, sockets: Sequence[socket.socket]) -> None:
         loop = asyncio.get_running_loop()
-        self._http = _Http(
+        self._http = self._http or _Http(
             self._answer,
             self._gone,
             access_log=None,

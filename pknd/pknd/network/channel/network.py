@@ -22,7 +22,8 @@ from pkn_protocol.channel.handshake import (
     ServerHandshake,
 )
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.control.steps import NoticeCode
+from pkn_protocol.reach.addresses import is_loopback, is_public
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
@@ -32,15 +33,15 @@ from pknd.network.channel.blocks import BlockServer
 from pknd.network.channel.budgets import Bucket, Meter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
-from pknd.network.channel.dial import NONCE_BYTES, DialClient, FindTunnel
+from pknd.network.channel.dial import DENIED, NONCE_BYTES, DialClient, FindTunnel, Turn
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_client, refuse
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import Guest, Listener
 from pknd.network.channel.pinned import BlockSource
+from pknd.network.channel.ports import AddressAbsent, listening_sockets
 from pknd.network.channel.ports import PortInUse as PortInUse
-from pknd.network.channel.ports import listening_sockets
 from pknd.network.channel.receiving import Receiving
 from pknd.network.channel.registry import Registry
 from pknd.network.channel.route import DIALLED, Route, Way
@@ -146,6 +147,10 @@ class Network:
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
         """Opens a connection for blocks to a peer that may be behind a router."""
+        self.is_denied: Callable[[], bool] = lambda: False
+        """Tells whether the system denies this program the local network."""
+        self.absent: Listen | None = None
+        """The address to listen on, while this machine lacks it."""
         self.gate: Gate | None = None
         self._at_gate = 0
         self._listener = Listener(
@@ -171,20 +176,30 @@ class Network:
         """Return the authors of all connected devices."""
         return frozenset(connection.peer.author for connection in self.connections.values())
 
-    async def start(self, listen: Listen, handlers: Handlers) -> None:
-        """Listen, and let `handlers` react to peers.
+    async def start(self, listen: Listen, handlers: Handlers, *, may_wait: bool = False) -> None:
+        """Listen, and let `handlers` react to peers. `may_wait` leaves an absent address to `listen`.
 
         Raises:
             PortInUse: the port that was asked for is taken, or the address is not this machine's.
         """
         self._handlers = handlers
+        try:
+            await self.listen(listen)
+        except AddressAbsent:
+            if not may_wait:
+                raise
+            self.absent, self.port = listen, listen.port
+            self._local = replace(self._local, port=self.port)
+        dialling = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
+        self._running = _Running(dialling, BulkClient(self._limits))
+
+    async def listen(self, listen: Listen) -> None:
+        """Open the listener; raises PortInUse."""
         sockets = listening_sockets(listen)
-        self.port = sockets[0].getsockname()[1]
+        self.absent, self.port = None, sockets[0].getsockname()[1]
         self.addresses = tuple(_shown(listening.getsockname()) for listening in sockets)
         self._local = replace(self._local, port=self.port)
         await self._listener.start(sockets)
-        dialling = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
-        self._running = _Running(dialling, BulkClient(self._limits))
         log.event("network.listening", addresses=self.addresses)
 
     async def stop(self) -> None:
@@ -200,14 +215,26 @@ class Network:
             await running.bulk.close()
 
     async def dial(
-        self, host: str, port: int, *, expected: DeviceId | None = None, person: AuthorId | None = None
+        self,
+        host: str,
+        port: int,
+        *,
+        expected: DeviceId | None = None,
+        person: AuthorId | None = None,
+        turn: Turn | None = None,
     ) -> Connection:
         """Connect to a device and authenticate it. Return the present connection if there is one.
 
         Raises:
             ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
         """
-        return await self._dial(host, port, expected, DIALLED, None, person)
+        try:
+            return await self._dial(host, port, expected, DIALLED, None, person, turn)
+        except ConnectionError as error:
+            # macOS words its denial as a missing route.
+            if NoticeCode.NO_ROUTE.marks(*error.args) and not is_public(host) and self.is_denied():
+                raise ConnectionError(DENIED) from error
+            raise
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
         """Do as `dial` over a connected socket, which belongs to the network from now on."""
@@ -228,6 +255,7 @@ class Network:
         route: Route,
         over: socket.socket | None,
         person: AuthorId | None = None,
+        turn: Turn | None = None,
     ) -> Connection:
         if self._running is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
@@ -239,6 +267,7 @@ class Network:
             token=token,
             expected=expected,
             person=person,
+            turn=turn,
             known=self._handlers.device_block,
             check=partial(self._check_welcome, route),
             over=None if over is None else over.dup(),
@@ -263,6 +292,11 @@ class Network:
         connection = self.connections.get(device)
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
+
+    def check(self, device: DeviceId) -> None:
+        """Check soon whether the connection to a device still lives."""
+        if connection := self.connections.get(device):
+            connection.check()
 
     def check_all(self) -> None:
         """Check soon which connections still live, after waking or when the network has changed."""

@@ -33,6 +33,10 @@ class PortInUse(DomainError):
         )
 
 
+class AddressAbsent(PortInUse):
+    """No adapter has the address, as before a VPN is up."""
+
+
 def listening_sockets(listen: Listen) -> list[socket.socket]:
     """Sockets for an address, or for all of IPv4 and of IPv6, at one port; the default port gives way to the
     next free one.
@@ -50,6 +54,8 @@ def listening_sockets(listen: Listen) -> list[socket.socket]:
             return _at_port(listen.host, port)
         except OSError as error:
             problem = (error.strerror or str(error)).lower()
+            if error.errno == errno.EADDRNOTAVAIL:
+                raise AddressAbsent(listen, problem) from error
             if error.errno not in PORT_TAKEN:
                 break
     raise PortInUse(listen, problem)

@@ -30,6 +30,7 @@ from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
 from pknd.network.invitations.reaching import InviterNotReached, dial_inviter
+from pknd.network.peers.address_book import INVITATION
 from pknd.network.peers.service import join_address
 from pknd.network.reach.memory import note_introducer
 from pknd.social.people.devices import host_name
@@ -46,7 +47,7 @@ from pknd.storage.keys.secrets import (
 )
 from pknd.storage.store.engine.database import owner_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.social.peers import add_address
+from pknd.storage.store.social.peers import add_address, save_book
 from pknd.storage.store.social.recovery import begin_recovery, state_is_back
 from pknd.storage.store.store import Store
 
@@ -112,6 +113,12 @@ class DeviceJoin:
                 note_introducer(db, connection.peer.author, connection.route.relay.author)
             dialled = connection.route.relay or connection.peer
             add_address(db, dialled.device, dialled.author, join_address(*connection.remote), Found.MANUAL)
+            named = [(to.host, to.port) for to in self.invitation.addresses if not connection.is_relayed]
+            save_book(
+                db,
+                dialled.device,
+                {join_address(*to): (INVITATION, None) for to in named or [connection.remote]},
+            )
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)

@@ -121,15 +121,15 @@ def proved_circle(db: sqlite3.Connection, me: AuthorId, transcript: bytes, reque
     return found[0] if found and proves_link(request.proof, transcript, request.data) else None
 
 
-def admin_addresses(db: sqlite3.Connection, audience: str) -> list[Address]:
-    """List where the other machines that admit guests were last reached, the latest first."""
+def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = False) -> list[Address]:
+    """List where the other machines that admit guests were last reached, or their `public` addresses."""
     team = team_of(db, audience)
     return [
-        Address(*parse_address(one.addresses[0]))
+        Address(*parse_address(address))
         for one in peers(db)
         if team
         and one.author in team.admins
-        and one.addresses
+        and (address := one.public_address if public else next(iter(one.addresses), None))
         and (one.author, one.device) not in team.log.lost
     ]
 

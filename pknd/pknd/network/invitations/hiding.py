@@ -42,6 +42,8 @@ class Hiding:
         view = self.people.view
         teams = [team for team in view.teams.values() if team.id in view.circles and view.me in team.admins]
         ends = [until for team in teams for until, is_suspended in team.links.values() if not is_suspended]
+        if self.env.now() < max(ends, default=0):
+            return True
         own = await self.env.store.read(lambda db: saved_invitations(db, own=True))
         ends += (saved.content.expires if saved.joined is None else saved.joined + _USED_MS for saved in own)
         return self.env.now() < max(ends, default=0)

@@ -13,6 +13,7 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
+from pknd.network.reach.public_address import public_address_of
 from pknd.network.reach.requests import Declined, granted
 from pknd.network.reach.service import Reach
 from pknd.network.reach.sockets import connect, show_ticket
@@ -32,10 +33,16 @@ class Introducers:
             if not (told.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
             is_outside = is_public(connection.address) or connection.route.tunnel is not None
-            if connection.outbound and connection.route.way is Way.DIALLED and is_outside:
+            if named := public_address_of(connection, told):
+                yield Address(*named)
+            elif connection.outbound and connection.route.way is Way.DIALLED and is_outside:
                 yield Address(*connection.remote)
             elif told.listeners and is_public(told.listeners[0][0]):
                 yield Address(*told.listeners[0])
+
+    def named_address(self) -> tuple[Address, ...]:
+        """Return the setting `public_address`, if it is set."""
+        return (Address(*named),) if (named := self.reach.public.own()) else ()
 
     def public_addresses(self) -> Iterator[Address]:
         """List the addresses at which a guest needs no introducer."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sqlite3
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import field, replace
 from typing import Protocol
 
@@ -42,7 +42,9 @@ from pknd.network.invitations.reaching import (
     dial_inviter,
     is_at,
 )
-from pknd.network.peers.service import join_address
+from pknd.network.peers.dial_outcome import ADVICE
+from pknd.network.peers.lookout import Lookout
+from pknd.network.peers.service import PeerDirectory, join_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import full_circle_name
@@ -138,6 +140,12 @@ class Attempt:
         self.due, self.again = now, True
 
     @property
+    def is_unanswered(self) -> bool:
+        problems = [unreached.problem for unreached in self.problems]
+        is_answered = self.admins or NoticeCode.CROWDED.marks(*problems)
+        return not is_answered and any(code.marks(*problems) for code in ADVICE)
+
+    @property
     def is_over(self) -> bool:
         return self.ended is not None or self.inviter is not None
 
@@ -147,8 +155,7 @@ class _GivenUp(Exception):
 
 
 class Joining:
-    """Tries invitations of others as long as the daemon runs. `reached` is told of each connection that led
-    to an inviter."""
+    """Tries invitations of others as long as the daemon runs."""
 
     def __init__(
         self,
@@ -158,8 +165,8 @@ class Joining:
         introducers: Introducers,
         changes: ChangeExchange,
         acceptances: Mapping[Kind, Acceptance],
-        *,
-        reached: Callable[[Connection], Awaitable[None]],
+        directory: PeerDirectory,
+        lookout: Lookout,
     ) -> None:
         self._env = env
         self._people = people
@@ -167,7 +174,8 @@ class Joining:
         self._introducers = introducers
         self._changes = changes
         self._acceptances = acceptances
-        self._reached = reached
+        self._directory = directory
+        self._lookout = lookout
         self.attempts: dict[int, Attempt] = {}
         self._wake = Wakeup()
 
@@ -178,6 +186,7 @@ class Joining:
             attempt = self.attempts[saved.number] = Attempt(saved, saved.content, 0)
         attempt.saved = saved
         attempt.hurry(self._env.monotonic())
+        self._lookout.renew()
         attempt.round_over.clear()
         self._wake.set()
         return attempt
@@ -216,6 +225,13 @@ class Joining:
         for attempt in self.attempts.values():
             attempt.hurry(self._env.monotonic())
         self._wake.set()
+
+    def hurry(self) -> None:
+        """Try again the invitations that the network has held up, since the user waits."""
+        for attempt in self.attempts.values():
+            if attempt.is_unanswered and not (attempt.trying or attempt.is_over):
+                attempt.hurry(self._env.monotonic())
+                self._wake.set()
 
     async def run(self) -> None:
         """Try what is due, also what an earlier run left, as long as the daemon runs."""
@@ -299,7 +315,7 @@ class Joining:
                     if referred_to(content, connection, reply) is not None:
                         refusals.append(_REASONS[reply.state])
                 elif not attempt.is_over and await self._enter(attempt, connection, reply):
-                    await self._reached(connection)
+                    await self._directory.invited(connection, content.addresses)
 
         async def ask_all() -> None:
             connections = set(self._network.connections.values()) - asked
@@ -342,10 +358,11 @@ class Joining:
                     raise
                 continue
             if made_it or reply.state is not m.JoinState.UNKNOWN:
+                await self._directory.invited(connection, attempt.content.addresses)
                 return connection, reply
         through, guesses = self._introducers.dial_through, self._introducers.through_friends(attempt.content)
         connection = await dial_inviter(self._network, through, attempt.content, guesses)
-        await self._reached(connection)
+        await self._directory.invited(connection, attempt.content.addresses)
         return connection, await self._ask(attempt, connection)
 
     async def _ask(self, attempt: Attempt, connection: Connection) -> m.Joined:

@@ -6,24 +6,24 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
-from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.dial import Turn
 from pknd.network.channel.network import Network
+from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
+from pknd.network.peers.dial_race import STAGGER_SECONDS, DialWay, race_dials
 from pknd.network.peers.service import join_address
 
 DIAL_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
-STAGGER_SECONDS = 0.3
-"""Between the first dials to two addresses: enough for one that works on the local network."""
+_FRIEND_SECONDS = 0.3
+"""Before a friend is asked, who may not have heard of a new invitation yet."""
 _GUESS_SECONDS = 0.1
 """Between the requests to two friends, so that few of them open a pipe."""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
-_NO_ANSWER = Notice(
-    "no answer: the computer is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER
-)
+_ELSEWHERE = "answers: you may be on another network"
 _BUSY = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
@@ -63,55 +63,41 @@ async def dial_inviter(
     Raises:
         InviterNotReached: with the problem at each address.
     """
-    ways: dict[str, Callable[[], Awaitable[Connection]]] = {
-        join_address(one.host, one.port): partial(network.dial, one.host, one.port)
-        for one in invitation.addresses
-    }
-    for one in invitation.introducers:
-        name = f"the inviter's friend at {join_address(one.host, one.port)}"
-        ways[name] = partial(through, one, invitation)
-    dials = [
-        asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
-        for place, (name, way) in enumerate(ways.items())
-    ]
-    for place, way in enumerate(guesses):
-        delay = STAGGER_SECONDS * len(ways) + _GUESS_SECONDS * place
-        dials.append(asyncio.create_task(_dial("", way, invitation, delay)))
-    problems: dict[str, str] = {}
-    try:
-        for finished in asyncio.as_completed(dials):
-            found = await finished
-            if not isinstance(found, Unreached):
-                return found
-            problems[found.address] = found.problem
-    finally:
-        for dial in dials:
-            dial.cancel()
-        await asyncio.gather(*dials, return_exceptions=True)
-    raise InviterNotReached(tuple(Unreached(address, problems[address]) for address in ways))
 
-
-async def _dial(
-    name: str, way: Callable[[], Awaitable[Connection]], invitation: Invitation, delay: float
-) -> Connection | Unreached:
-    await asyncio.sleep(delay)
-    try:
+    async def checked(way: Callable[[], Awaitable[Connection]]) -> Connection:
         async with asyncio.timeout(DIAL_SECONDS):
             connection = await way()
-    except ChannelError as error:
-        own = error.code is CloseCode.SELF
-        problem = "this computer itself answers: you may be on another network" if own else error.reason
-        if error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW):
-            problem = _BUSY
-    except TimeoutError as error:
-        problem = _BUSY if NoticeCode.CROWDED.marks(*error.args) else _NO_ANSWER
-    except OSError as error:
-        problem = ENDED_EARLY if NoticeCode.CROWDED.marks(*error.args) else str(error)
-        if NoticeCode.PORT_CLOSED.marks(*error.args):
-            problem += ": pkn does not run there, or uses another port"
-    else:
-        if invitation.is_by(connection.peer.author):
-            return connection
-        text = "the pkn of another person answers: you may be on another network"
-        problem = Notice(text, code=NoticeCode.ANOTHER_PERSON)
-    return Unreached(name, problem)
+        if not invitation.is_by(connection.peer.author):
+            raise ConnectionError(
+                Notice(f"the pkn of another person {_ELSEWHERE}", code=NoticeCode.ANOTHER_PERSON)
+            )
+        return connection
+
+    async def direct(address: Address, *, turn: Turn) -> Connection:
+        return await checked(partial(network.dial, address.host, address.port, turn=turn))
+
+    async def indirect(way: Callable[[], Awaitable[Connection]], *, turn: Turn) -> Connection:
+        await asyncio.sleep(_FRIEND_SECONDS)
+        return await checked(way)
+
+    ways: dict[str, DialWay] = {
+        join_address(to.host, to.port): partial(direct, to) for to in invitation.addresses
+    }
+    for friend in invitation.introducers:
+        name = f"the inviter's friend at {join_address(friend.host, friend.port)}"
+        ways[name] = partial(indirect, partial(through, friend, invitation))
+    failures: dict[str, DialFailure] = {}
+    connection = await race_dials(
+        ways | {str(place): partial(indirect, way) for place, way in enumerate(guesses)},
+        failures.__setitem__,
+        lambda name: STAGGER_SECONDS if name in ways else _GUESS_SECONDS,
+    )
+    if connection is None:
+        raise InviterNotReached(tuple(Unreached(name, _word_failure(failures[name])) for name in ways))
+    return connection
+
+
+def _word_failure(failure: DialFailure) -> str:
+    if failure.outcome is DialOutcome.SELF:
+        return f"this computer itself {_ELSEWHERE}"
+    return _BUSY if failure.code is NoticeCode.CROWDED else failure.sentence()

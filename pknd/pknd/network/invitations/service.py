@@ -28,6 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local
 from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
+from pknd.network.peers.lookout import Lookout
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.membership import find_own_circle, stored_membership
@@ -67,6 +68,7 @@ class InvitationDesk:
         introducers: Introducers,
         mapper: PortMapper,
         compare: Callable[[str], Awaitable[object]],
+        lookout: Lookout,
     ) -> None:
         self._env = env
         self._people = people
@@ -74,6 +76,7 @@ class InvitationDesk:
         self._introducers = introducers
         self._mapper = mapper
         self._compare = compare
+        self._lookout = lookout
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
         """Make an invitation.
@@ -113,12 +116,15 @@ class InvitationDesk:
         pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
         mailbox = bool(team and team.mailbox)
-        # The local network comes first. Its further addresses give way to those for the internet.
+        # Further addresses of the local network give way to those for the internet.
         own = self._addresses()
+        servers = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))
+        named = (*given, *self._introducers.named_address(), *servers[:1])
         first = fitting_addresses(
-            (*given, *own[:1], *self._introducers.public_addresses()), pin=pin, mailbox=mailbox
+            (*named, *own[:1], *self._introducers.public_addresses()), pin=pin, mailbox=mailbox
         )
-        introducers = fitting_introducers(self._introducers.available(circle), first, pin, mailbox=mailbox)
+        friends = (friend for friend in self._introducers.available(circle) if friend not in first)
+        introducers = fitting_introducers(friends, first, pin, mailbox=mailbox)
         admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,
@@ -162,6 +168,7 @@ class InvitationDesk:
         if records:
             await self._people.circles_changed(records)
         await self._env.store.pause.allow(f"invitation {made.number}")
+        self._lookout.renew()
         return made
 
     async def invitations(self) -> shapes.Invitations:

@@ -1,10 +1,13 @@
-"""Outcome of a dial, and the pause before the next one."""
+"""Outcome of a dial, its explanation, and the pause before the next one."""
 
 from __future__ import annotations
 
 from enum import Enum, auto
 
-from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.values import value_class
+from pknd.network.channel.tunnels import ProxyFailed
 
 FIRST_SECONDS = 1.0
 MOST_SECONDS = 300.0
@@ -18,6 +21,18 @@ _REFUSALS = frozenset(
         CloseCode.BAD_PROOF,
     }
 )
+ALLOW_NETWORK = (
+    "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
+    "if it is not listed, turn off the start at login; elsewhere check this computer's firewall"
+)
+ADVICE = {
+    NoticeCode.UNKNOWN_HOST: "check its spelling, and that this computer is online",
+    NoticeCode.PORT_CLOSED: "start pkn there, or check the port",
+    NoticeCode.NO_ANSWER: "check that the computer is on, and that its firewall allows this port",
+    NoticeCode.NO_ROUTE: "check that the computer is on and in this network, and its firewall",
+    NoticeCode.NO_NETWORK: "connect this computer to that network or VPN",
+    NoticeCode.DIAL_DENIED: ALLOW_NETWORK,
+}
 
 
 class DialOutcome(Enum):
@@ -29,6 +44,35 @@ class DialOutcome(Enum):
     DUPLICATE = auto()
     REFUSED = auto()
     FAILED = auto()
+
+
+@value_class
+class DialFailure:
+    """A failed dial, with the user's next step if there is one."""
+
+    outcome: DialOutcome
+    problem: str
+    advice: str = ""
+    code: NoticeCode | None = None
+
+    def sentence(self) -> Notice:
+        return Notice("; ".join(filter(None, (self.problem, self.advice))), code=self.code)
+
+
+def explain_failure(error: Exception) -> DialFailure:
+    """Word the error of a dial, the same for the peer list, `connect` and `join`."""
+    if isinstance(error, ChannelError):
+        is_busy = error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW)
+        return DialFailure(outcome_of(error.code), error.reason, code=NoticeCode.CROWDED if is_busy else None)
+    if not isinstance(error, OSError):
+        return DialFailure(DialOutcome.FAILED, "an error on this side", "see the log")
+    if isinstance(error, ProxyFailed):
+        return DialFailure(DialOutcome.FAILED, str(error), "check the address, and the setting proxy")
+    unmarked = NoticeCode.NO_ANSWER if isinstance(error, TimeoutError) else None
+    code = next((text.code for text in error.args if isinstance(text, Notice)), unmarked)
+    return DialFailure(
+        DialOutcome.FAILED, str(error) or "no answer", ADVICE.get(code, "") if code else "", code
+    )
 
 
 def is_refusal(code: CloseCode) -> bool:

@@ -4,23 +4,29 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from functools import partial
 from typing import Protocol
 
 from cachetools import FIFOCache
 
-from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood, ViewLimits
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
-from pknd.network.peers.dial_outcome import DialOutcome, outcome_of
-from pknd.network.peers.dial_plan import Address, Dial, DialPlan, Key
+from pknd.network.channel.dial import Turn
+from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
+from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
+from pknd.network.peers.dial_plan import Dial, DialPlan, Key, Target
+from pknd.network.peers.dial_race import race_dials
 from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
 
 _LEAST_WAIT_SECONDS = 0.02
 _MOST_WAIT_SECONDS = 60.0
+_OUTDATED_SECONDS = 1.0
+"""A dial that news has outdated may last so long, since it may be about to succeed."""
 GUEST_SECONDS = 20.0
 """A stranger or newcomer who is one too many stays so long, since they may have an invitation."""
 
@@ -30,7 +36,9 @@ class Connections(Protocol):
 
     def is_connected(self, device: DeviceId) -> bool: ...
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> Connection:
+    def check(self, device: DeviceId) -> None: ...
+
+    async def dial(self, host: str, port: int, *, expected: DeviceId | None, turn: Turn) -> Connection:
         """Connect to a device; raises ChannelError, OSError, TimeoutError."""
         ...
 
@@ -43,7 +51,7 @@ class Dialer:
 
     `clock` gives seconds, `chance` a number in 0 to 1, `known` the devices that were met before. `describe`
     gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
-    device was found. Targets that it `shuns` are not dialled.
+    device was found. Targets that it `shuns` are not dialled. `wall` gives ms since 1970.
     """
 
     def __init__(
@@ -57,10 +65,14 @@ class Dialer:
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
         shuns: Callable[[Key], bool] = lambda key: False,
+        wall: Callable[[], int] = int,
     ) -> None:
         self._shuns = shuns
         self.found_by: dict[DeviceId, str] = {}
         self._me = me
+        self._wall = wall
+        self._running: dict[Key, tuple[asyncio.Timeout, float]] = {}
+        """The timer of each dial, and its earliest end by the event loop's clock."""
         self._connections = connections
         self._clock = clock
         self._known = known
@@ -78,22 +90,28 @@ class Dialer:
         self._wake = Wakeup()
 
     def seen(self, found: FoundInstance) -> None:
-        """Add an instance that was found by mDNS, or its new addresses."""
+        """Note an announcement by mDNS, also a repeated one."""
         if blinded_id(self._me, _name(found.instance)) == found.blinded:
             return
         is_new = found.instance not in self._blinded
         self._blinded[found.instance] = found.blinded
         addresses = tuple((address, found.port) for address in found.addresses)
         device = self._recognise(found.instance, found.blinded)
+        target = self._plan.targets.get(device or found.instance)
+        if device and target and target.instance not in (None, found.instance):
+            # It has slept or moved, and may be unable to dial this side.
+            self._connections.check(device)
         changed = self._plan.instance(found.instance, device, addresses, self._clock())
         if is_new or changed:
             # A peer that dialled us has known addresses, but its announcement may be new.
             log.event("peer.found", LogLevel.DEBUG, instance=_name(found.instance), known=device is not None)
         if changed:
+            self._cut_short(device or found.instance)
+        if self._is_missed(device or found.instance) or changed:
             self._wake.set()
 
     def gone(self, instance: str) -> None:
-        """Forget an instance that said goodbye."""
+        """Forget an instance that has left."""
         log.event("peer.gone", LogLevel.DEBUG, instance=_name(instance))
         self._blinded.pop(instance, None)
         self._plan.gone(instance)
@@ -106,14 +124,44 @@ class Dialer:
         return "mdns" if announced else None
 
     def remember(self, device: DeviceId, addresses: Iterable[Address], found: str) -> None:
-        """Add a device that was met before, with its addresses."""
-        if self._plan.add(device, addresses, found, self._clock()):
+        """Add addresses of a device, which all have one origin."""
+        self.add(device, [AddressEntry(address, found) for address in addresses], found)
+
+    def add(self, device: DeviceId, entries: Collection[AddressEntry], found: str) -> None:
+        if entries and self._plan.add(device, entries, found, self._clock()):
             self._wake.set()
 
-    def retry_all(self) -> None:
-        """Dial everybody soon, after the network has changed."""
+    def retry_all(self, *, has_moved: bool = False) -> None:
+        """Dial everybody soon. After a change of network, the dials in progress lead nowhere."""
         self._plan.retry_all(self._clock())
+        for key in self._running if has_moved else ():
+            self._cut_short(key)
         self._wake.set()
+
+    def hurry(self) -> None:
+        """Dial some friends and colleagues before their pause is over, since the user waits."""
+        if self._plan.hurry(
+            lambda device: self._is_missed(device) and self._describe(device).near, self._clock()
+        ):
+            self._wake.set()
+
+    def _cut_short(self, key: Key) -> None:
+        if key in self._running and (timer := self._running[key][0]).when() is None:
+            timer.reschedule(self._running[key][1])
+
+    def _is_missed(self, key: Key) -> bool:
+        target = self._plan.targets.get(key)
+        is_connected = isinstance(key, bytes) and self._connections.is_connected(key)
+        return target is not None and target.outcome is DialOutcome.FAILED and not is_connected
+
+    def settled_instances(self) -> set[str | None]:
+        """List the instances whose answer would tell nothing new."""
+        return {target.instance for key, target in self._plan.targets.items() if not self._is_missed(key)}
+
+    def unreached(self) -> dict[Key, Target]:
+        """List the targets that are announced on this network, and whose last dial has failed."""
+        targets = self._plan.targets.items()
+        return {key: t for key, t in targets if t.heard is not None and t.failures and self._is_missed(key)}
 
     def met(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
@@ -159,13 +207,13 @@ class Dialer:
                 self._neighbours.describe(self._describe(DeviceId(key)))
         self._wake.set()
 
-    def addresses(self, device: DeviceId) -> tuple[Address, ...]:
-        """List the addresses at which a device was announced or met."""
-        return self._plan.addresses(device)
+    def book(self, key: Key) -> AddressBook:
+        target = self._plan.targets.get(key)
+        return AddressBook() if target is None else target.book
 
-    def problem(self, device: DeviceId) -> str | None:
-        """Say why the last dial to a device failed."""
-        return self._plan.problem(device)
+    async def dial_now(self, device: DeviceId) -> None:
+        """Dial a device whatever its pause, also beside a relayed connection."""
+        await self._race(Dial(device, self.book(device).to_dial(), device, ""), set())
 
     async def dials_ended(self, devices: Collection[DeviceId]) -> None:
         """Wait until each of these devices is connected or out of reach.
@@ -224,46 +272,42 @@ class Dialer:
         await self._wake.wait(min(max(wait, _LEAST_WAIT_SECONDS), _MOST_WAIT_SECONDS))
 
     async def _dial(self, dial: Dial) -> None:
-        outcome = DialOutcome.FAILED
-        problem: str | None = None
+        outcomes = {DialOutcome.FAILED}
         device: DeviceId | None = None
         try:
-            for address in dial.addresses:
-                outcome, problem, device = await self._try(dial, address)
-                self._plan.wrong(dial, address, outcome)
-                if outcome not in (DialOutcome.FAILED, DialOutcome.WRONG_DEVICE, DialOutcome.SELF):
-                    break
+            with suppress(TimeoutError):
+                async with asyncio.timeout(None) as timer:
+                    self._running[dial.key] = timer, asyncio.get_running_loop().time() + _OUTDATED_SECONDS
+                    device = await self._race(dial, outcomes)
         finally:
+            del self._running[dial.key]
             if device is None or device != dial.key:
                 self._neighbours.gave_up(dial.key)
-            self._plan.finished(dial, outcome, self._clock(), device=device, problem=problem)
+            answers = (DialOutcome.DUPLICATE, DialOutcome.REFUSED, DialOutcome.FAILED)
+            outcome = DialOutcome.CONNECTED if device else next(filter(outcomes.__contains__, answers))
+            self._plan.finished(dial, outcome, self._clock(), device=device)
             self._wake.set()
         if device is not None:
             self.found_by.setdefault(device, dial.found)
             if self._connections.is_connected(device) and device not in self._neighbours.neighbours:
                 self._arriving.add(device)
 
-    async def _try(self, dial: Dial, address: Address) -> tuple[DialOutcome, str | None, DeviceId | None]:
-        try:
-            connection = await self._connections.dial(*address, expected=dial.expected)
-        except ChannelError as error:
-            outcome, problem = outcome_of(error.code), error.reason
-        except (OSError, TimeoutError) as error:
-            outcome, problem = DialOutcome.FAILED, str(error) or "no answer"
-        except Exception as error:
-            log.failure("peer.dial_fault", error, address=address[0])
-            return DialOutcome.FAILED, "an error on this side", None
-        else:
-            return DialOutcome.CONNECTED, None, connection.peer.device
-        refused = outcome is DialOutcome.REFUSED
-        log.event(
-            "peer.refused" if refused else "peer.not_reached",
-            LogLevel.INFO if refused else LogLevel.DEBUG,
-            address=address[0],
-            port=address[1],
-            reason=problem,
-        )
-        return outcome, problem, None
+    async def _race(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
+        def failed(address: Address, failure: DialFailure) -> None:
+            outcomes.add(failure.outcome)
+            self._plan.failed_at(dial.key, address, failure, self._wall())
+            refused = failure.outcome is DialOutcome.REFUSED
+            log.event(
+                "peer.refused" if refused else "peer.not_reached",
+                LogLevel.INFO if refused else LogLevel.DEBUG,
+                address=address[0],
+                port=address[1],
+                reason=failure.problem,
+            )
+
+        ways = {to: partial(self._connections.dial, *to, expected=dial.expected) for to in dial.addresses}
+        connection = await race_dials(ways, failed)
+        return None if connection is None else connection.peer.device
 
     def _recognise(self, instance: str, blinded: bytes) -> DeviceId | None:
         name = _name(instance)

@@ -6,23 +6,36 @@ import asyncio
 import errno
 import ipaddress
 import socket
-from collections.abc import Callable, Sequence
+from collections import deque
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AsyncExitStack
 from hashlib import blake2b
 
 import ifaddr
 from cachetools import FIFOCache
+from zeroconf import (  # type: ignore[attr-defined]
+    DNSOutgoing,
+    DNSPointer,
+    DNSQuestion,
+    IPVersion,
+    RecordUpdate,
+    RecordUpdateListener,
+    ServiceInfo,
+    ServiceStateChange,
+    Zeroconf,
+)
 from zeroconf import Error as ZeroconfError
-from zeroconf import IPVersion, ServiceInfo, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import Alert, LogLevel
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.network.peers.dial_outcome import ALLOW_NETWORK
 
 SERVICE = "_pkn._tcp.local."
 BLINDED_BYTES = 8
@@ -42,6 +55,11 @@ _STOP_SECONDS = 1.0
 _STAND_INS = ("169.254.", "192.0.0.")
 """A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
 _GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
+_PTR, _IN, _PTR_SECONDS = 12, 1, 4500
+_MOST_UNANSWERED = 2
+"""An instance has left once it ignores so many questions (RFC 6762, 10.5)."""
+_OWN_NAMES = 16
+"""Earlier instances of this run, which a router's cache may repeat."""
 
 
 @value_class
@@ -60,11 +78,11 @@ def blinded_id(device: DeviceId, instance: str) -> bytes:
     return blake2b(device + instance.encode(), digest_size=BLINDED_BYTES, person=_PERSON).digest()
 
 
-class LocalDiscovery:
+class LocalDiscovery(RecordUpdateListener):
     """Announces this daemon and looks for others, on the interfaces that it listens on.
 
-    `found` is called on the event loop for each instance that is seen or changes, this one left out; `gone`
-    with the instance of each that says goodbye or has not been heard of for longer than it said it would be.
+    `found` is called on the event loop for each announcement of another instance, and `gone` for each
+    instance that says goodbye or stays silent.
     """
 
     def __init__(
@@ -84,6 +102,12 @@ class LocalDiscovery:
         self._state = Announcement.OFF
         self._loopback = False
         self._outer: list[str] = []
+        self._is_offline = False
+        self._port = 0
+        self._subnets: list[ipaddress.IPv4Interface] = []
+        self._own_names: deque[str] = deque(maxlen=_OWN_NAMES)
+        self._askers: list[Zeroconf] = []
+        self._unanswered: dict[str, int] = {}
         self._known: FIFOCache[str, FoundInstance] = FIFOCache(MOST_FOUND)
         self._open = AsyncExitStack()
         self._tasks = Tasks()
@@ -106,24 +130,55 @@ class LocalDiscovery:
     def known(self) -> tuple[FoundInstance, ...]:
         return tuple(self._known.values())
 
-    async def alerts(self) -> list[Alert]:
+    def is_denied(self) -> bool:
         """Try to send as an announcement does. zeroconf keeps its errors to itself."""
-        if not self._outer or not all(map(_is_denied, self._outer)):
-            return []
-        cure = (
-            "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
-            "if it is not listed, turn off the start at login; elsewhere check the firewall"
-        )
-        return [Alert("local-network", "this system denies pkn the local network", cure)]
+        return bool(self._outer) and all(map(_is_denied, self._outer))
+
+    def alerts(self) -> list[Alert]:
+        if self._is_offline:
+            return [Alert("no-network", "this computer is in no network", hint="connect it to meet others")]
+        if self.is_denied():
+            return [Alert("local-network", "this system denies pkn the local network", ALLOW_NETWORK)]
+        if twin := next(filter(self._is_twin, self._known.values()), None):
+            text = f"a copy of this computer's pkn runs at {twin.addresses[0]}, so their notes drift apart"
+            cure = Notice("stop one of them; the copy needs a key of its own", NextStep(Step.JOIN_DEVICE))
+            return [Alert("copied-home", text, cure)]
+        return []
+
+    def _is_twin(self, found: FoundInstance) -> bool:
+        if blinded_id(self._device, found.instance.partition(".")[0]) != found.blinded:
+            return False
+        return found.port != self._port or not all(map(_is_own, found.addresses))
+
+    def ask(self, settled: Collection[str | None] = ()) -> None:
+        """Ask who is here, except the `settled` instances.
+
+        This daemon answers too, by multicast. So a peer that alone can dial hears that the user waits.
+        """
+        question = DNSOutgoing(0)
+        question.add_question(DNSQuestion(SERVICE, _PTR, _IN))
+        self._unanswered = {
+            name: self._unanswered.get(name, 0) + 1 for name in self._known if name not in settled
+        }
+        for name in list(self._known):
+            if name in settled:
+                question.add_answer_at_time(DNSPointer(SERVICE, _PTR, _IN, _PTR_SECONDS, name), 0)
+            elif self._unanswered[name] > _MOST_UNANSWERED:
+                self._forget(name)
+        for asker in self._askers:
+            asker.async_send(question)
 
     async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce and browse; a network without multicast is logged, not fatal."""
         self._instance = self._random_bytes(_NAME_BYTES).hex()
+        self._own_names.append(f"{self._instance}.{SERVICE}")
+        self._port, self._subnets = port, _own_subnets()
         self._state = Announcement.WAITING if announces else Announcement.OFF
         self._since = asyncio.get_running_loop().time()
         everywhere = host is None or host in ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
         addresses = interface_addresses() if everywhere or host is None else [host]
         self._loopback = all(map(is_loopback, addresses))
+        self._is_offline = everywhere and self._loopback
         self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
         further = [] if self._loopback or not everywhere else interface_addresses_6()
         told = list(dict.fromkeys((*addresses, *further))) if announces else []
@@ -143,6 +198,14 @@ class LocalDiscovery:
             self._open.push_async_callback(zeroconf.async_close)
             browser = AsyncServiceBrowser(zeroconf.zeroconf, SERVICE, handlers=[self._on_change])
             self._open.push_async_callback(browser.async_cancel)
+            # A question from another port than 5353 gets a unicast reply, which Windows' firewall admits.
+            asker = AsyncZeroconf(interfaces=interfaces, ip_version=_version(interfaces), unicast=True)
+            self._open.push_async_callback(asker.async_close)
+            for engine in (zeroconf.zeroconf, asker.zeroconf):
+                engine.async_add_listener(self, None)
+                await engine.async_wait_for_start()
+            self._askers.append(asker.zeroconf)
+            self.ask()
             if told:
                 service = AsyncServiceInfo(
                     SERVICE,
@@ -162,6 +225,7 @@ class LocalDiscovery:
     async def stop(self) -> None:
         """Say goodbye and listen no more."""
         self._state = Announcement.OFF
+        self._askers.clear()
         await self._tasks.stop()
         try:
             async with asyncio.timeout(_STOP_SECONDS):
@@ -169,7 +233,8 @@ class LocalDiscovery:
         except (OSError, TimeoutError, ZeroconfError) as error:
             # The network may be gone already; then nobody would hear the goodbye.
             log.event("mdns.no_goodbye", LogLevel.DEBUG, error=str(error) or "too slow")
-        self._known.clear()
+        for name in list(self._known):
+            self._forget(name)
 
     async def restart(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce anew, under a new name: after waking, or with other interfaces."""
@@ -184,19 +249,35 @@ class LocalDiscovery:
                 self._state = Announcement.SEEN
             return
         if state_change is ServiceStateChange.Removed:
-            if self._known.pop(name, None) is not None:
-                self._gone(name)
-            return
-        if len(self._tasks) >= _MOST_WAITING:
-            return
-        self._tasks.begin(self._resolve(zeroconf, name))
+            self._forget(name)
+        elif state_change is ServiceStateChange.Updated:
+            self._begin_resolving(zeroconf, name)
+
+    def async_update_records(self, zc: Zeroconf, now: float, records: list[RecordUpdate]) -> None:
+        """Hear every announcement. The browser tells only of changes."""
+        for record in (update.new for update in records):
+            if isinstance(record, DNSPointer) and record.name == SERVICE and not record.is_expired(now):
+                self._unanswered.pop(record.alias, None)
+                if found := self._known.get(record.alias):
+                    self._found(found)
+                elif record.alias.endswith(SERVICE):
+                    self._begin_resolving(zc, record.alias)
+
+    def _forget(self, name: str) -> None:
+        if self._known.pop(name, None) is not None:
+            self._gone(name)
+
+    def _begin_resolving(self, zeroconf: Zeroconf, name: str) -> None:
+        is_running = bool(self._askers)
+        if is_running and name not in self._own_names and len(self._tasks) < _MOST_WAITING:
+            self._tasks.begin(self._resolve(zeroconf, name))
 
     async def _resolve(self, zeroconf: Zeroconf, name: str) -> None:
         async with self._slots:
             info = AsyncServiceInfo(SERVICE, name)
             if not await info.async_request(zeroconf, _RESOLVE_MS):
                 return
-        found = read_announcement(name, info, loopback=self._loopback)
+        found = read_announcement(name, info, loopback=self._loopback, subnets=self._subnets)
         if found is None:
             log.event("mdns.not_understood", LogLevel.DEBUG, instance=name)
         elif self._known.get(name) != found:
@@ -237,12 +318,19 @@ def interface_addresses_6() -> list[str]:
     return [one for adapter in ifaddr.get_adapters() for one in _addresses_6(adapter)][:_MOST_ANNOUNCED_6]
 
 
+def _own_subnets() -> list[ipaddress.IPv4Interface]:
+    ips = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
+    return [ipaddress.IPv4Interface((ip.ip, ip.network_prefix)) for ip in ips if isinstance(ip.ip, str)]
+
+
 def _addresses_6(adapter: ifaddr.Adapter) -> list[str]:
     found = (ip.ip[0] for ip in adapter.ips if isinstance(ip.ip, tuple))
     return [address for address in found if not (address.startswith("fe80:") or is_loopback(address))]
 
 
-def read_announcement(name: str, info: ServiceInfo, *, loopback: bool) -> FoundInstance | None:
+def read_announcement(
+    name: str, info: ServiceInfo, *, loopback: bool, subnets: Sequence[ipaddress.IPv4Interface] = ()
+) -> FoundInstance | None:
     """What an instance says of itself; None where that is no pkn of a known kind, or no address that can be
     dialled from here. `loopback`: this daemon listens on loopback alone."""
     properties = info.properties
@@ -256,6 +344,12 @@ def read_announcement(name: str, info: ServiceInfo, *, loopback: bool) -> FoundI
     except ValueError:
         return None
     usable = [a for a in info.parsed_scoped_addresses(IPVersion.All) if _is_dialled(a, loopback=loopback)]
+    # Containers' bridges lie in other subnets, or have the same address on both machines.
+    foreign = [a for a in usable if all(a != str(own.ip) for own in subnets)]
+    usable = usable if all(map(is_ipv6, foreign)) else foreign
+    usable.sort(
+        key=lambda a: (not any(ipaddress.ip_address(a) in own.network for own in subnets), is_ipv6(a), a)
+    )
     return FoundInstance(name, tuple(usable[:_MOST_ADDRESSES]), info.port, blinded) if usable else None
 
 

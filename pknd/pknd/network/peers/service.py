@@ -6,15 +6,27 @@ import asyncio
 import ipaddress
 import re
 import sqlite3
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from pkn_protocol.amounts import short_list
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.people import Announcement, ConnectRequest, Found, Peer, Peers, PeerState, Trust
+from pkn_protocol.control.people import (
+    Announcement,
+    ConnectRequest,
+    Found,
+    Peer,
+    PeerAddress,
+    Peers,
+    PeerState,
+    Trust,
+    UnreachedPeer,
+)
 from pkn_protocol.control.reach import Reachability
-from pkn_protocol.control.status import Fetching
+from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.sync.facts import Progress
@@ -23,8 +35,11 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Way
 from pknd.network.channel.tunnels import ProxyFailed
+from pknd.network.peers.address_book import INVITATION, AddressBook, AddressEntry
+from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.lookout import WAITING_SECONDS, Lookout
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
@@ -35,10 +50,11 @@ from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.places import notes_by_author
 from pknd.storage.store.social.device_names import device_names
-from pknd.storage.store.social.peers import PeerRow, left, met, peers
+from pknd.storage.store.social.peers import PeerRow, SavedBook, left, met, peers, save_book
 from pknd.storage.store.social.people import devices_of
 
 _LEAST_CHARS = 8
+_MOST_NAMED = 3
 CONNECT_SECONDS = 10.0
 
 
@@ -54,6 +70,8 @@ class PeerDirectory:
         network: Network,
         dialer: Dialer,
         discovery: LocalDiscovery,
+        candidates: NeighbourCandidates,
+        lookout: Lookout,
         *,
         reachability: Callable[[], Reachability],
         meeting_problem: Callable[[DeviceId], str | None],
@@ -65,22 +83,67 @@ class PeerDirectory:
         self._network = network
         self._dialer = dialer
         self._discovery = discovery
+        self._candidates = candidates
+        self._lookout = lookout
         self.reachability = reachability
         self._meeting_problem = meeting_problem
 
     def listening(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
         host = self._config.config.listen.host
-        hosts = interface_addresses() if host is None else [host]
+        hosts = interface_addresses() if host is None else [] if self._network.absent else [host]
         return tuple(join_address(one, self._network.port) for one in hosts)
 
     async def peers(self) -> Peers:
-        found = await self._read()
-        hint, hidden = "" if found else self._hint(), self._config.config.hidden
-        return Peers(found, self.listening(), self._discovery.announcement, hint, self.reachability(), hidden)
+        self._lookout.renew()
+        found, unreached, alerts = await self._read(), self._unreached(), tuple(self._own_alerts())
+        is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in found)
+        hint, hidden = "" if is_explained else self._hint(), self._config.config.hidden
+        announcement = self._discovery.announcement
+        return Peers(
+            found, self.listening(), announcement, hint, self.reachability(), hidden, unreached, alerts
+        )
+
+    async def alerts(self) -> list[Alert]:
+        """List what keeps peers apart now. Only an unreached friend or colleague is a fault."""
+        alerts, unreached = self._own_alerts(), self._unreached()
+        if alerts or not unreached:
+            return alerts
+        if any(self._env.now() - peer.seen > WAITING_SECONDS * 1000 for peer in unreached):
+            self._lookout.renew()  # It may have left.
+        near = self._unreached(only_near=True)
+        names = [
+            f"{peer.name or 'a computer'} at {peer.address_book[0].address}" for peer in near or unreached
+        ]
+        text = f"seen on this network, but not reached: {short_list(names, _MOST_NAMED)}"
+        cure = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
+        return [
+            Alert("blocked-neighbour", text, cure) if near else Alert("unreached-stranger", text, hint=cure)
+        ]
+
+    def _own_alerts(self) -> list[Alert]:
+        if absent := self._network.absent:
+            text = f"pkn waits for the address {absent.host}, which this computer does not have"
+            return [Alert("listen-absent", text, "connect that network or VPN, or change the setting listen")]
+        return self._discovery.alerts()
+
+    def _unreached(self, *, only_near: bool = False) -> tuple[UnreachedPeer, ...]:
+        view, found = self._people.view, []
+        for key, target in self._dialer.unreached().items():
+            author = self._candidates.author(key)
+            is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
+            if author not in view.blocked and (is_near or not only_near):
+                seen = self._env.now() - round(1000 * (self._env.monotonic() - (target.heard or 0)))
+                device, name = (
+                    key.hex() if isinstance(key, bytes) else None,
+                    view.name(author)[0] if author else None,
+                )
+                found.append(UnreachedPeer(device, name, seen, _shown_book(target.book)))
+        return tuple(found)
 
     async def peer(self, ref: str) -> Peer:
         """Find a device by the beginning of its key, by its name, or by its person."""
+        self._lookout.renew()
         everybody, text = await self._read(), ref.casefold()
         matching = [peer for peer in everybody if len(text) >= _LEAST_CHARS and peer.device.startswith(text)]
         matching = matching or await self._named(ref, everybody)
@@ -129,11 +192,11 @@ class PeerDirectory:
                 f"{request.address} was not reached directly, and {error}",
                 "check the address, and the setting proxy",
             ) from error
-        except (OSError, TimeoutError) as error:
+        except OSError as error:
+            failure = explain_failure(error)
+            problem = f"{join_address(host, port)}: {failure.problem}"
             raise DomainError(
-                ErrorCode.UNREACHABLE,
-                f"there is no answer from {host}:{port}",
-                "check the address, that pkn runs there, and that its firewall allows this port",
+                ErrorCode.UNREACHABLE, problem, failure.advice or "check the address"
             ) from error
         await self.reached(connection, (host, port))
         return await self.peer(connection.peer.device.hex())
@@ -148,16 +211,33 @@ class PeerDirectory:
             self._dialer.remember(connection.peer.device, (address or connection.remote,), "manual")
         await self.remember(connection)
 
-    async def recall(self, candidates: NeighbourCandidates) -> None:
+    async def invited(self, connection: Connection, addresses: Iterable[Address]) -> None:
+        """Keep all addresses of an invitation, unless a dial would show what the setting reach hides."""
+        device, is_dialled = connection.peer.device, connection.route.way is Way.DIALLED
+        if is_dialled and connection.outbound:
+            self._dialer.found_by.setdefault(device, "manual")
+        if is_dialled or self._config.config.reach == "direct":
+            self._dialer.add(
+                device, [AddressEntry((to.host, to.port), INVITATION) for to in addresses], "manual"
+            )
+        await self.remember(connection, is_wanted=True)
+
+    async def recall(self) -> None:
         """Dial the devices of earlier runs again."""
         rows = await self._env.store.read(peers)
         for row in reversed(rows):  # the devices met last come first
-            candidates.met(row.device, row.author)
+            self._candidates.met(row.device, row.author)
         for row in rows:
-            self._dialer.remember(row.device, map(parse_address, row.addresses), row.found)
+            # The user's other computers add to `addresses` alone.
+            book = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None)) | row.book
+            self._dialer.add(
+                row.device, [AddressEntry(parse_address(to), *book[to]) for to in book], row.found
+            )
+            if row.public_address:
+                self._dialer.book(row.device).set_public(parse_address(row.public_address))
 
-    async def remember(self, connection: Connection) -> None:
-        """Remember an authenticated connection."""
+    async def remember(self, connection: Connection, *, is_wanted: bool = False) -> None:
+        """Remember an authenticated connection. A device that was dialled by mistake is not dialled again."""
         port = connection.remote[1] if connection.outbound else connection.peer.port
         listener = (connection.remote[0], port) if port and connection.route.way is Way.DIALLED else None
         address = None if listener is None else join_address(*listener)
@@ -167,14 +247,20 @@ class PeerDirectory:
             or (Found.INTRODUCED if introduced else Found.INBOUND).value
         )
         peer, now = connection.peer, self._env.now()
+        if listener is not None:
+            # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
+            if is_wanted or found != Found.INBOUND or not connection.outbound:
+                learned = Found.MDNS if found == Found.MDNS else Found.INTRODUCED
+                origin = learned if connection.outbound else Found.INBOUND
+                self._dialer.add(peer.device, [AddressEntry(listener, origin.value, now)], found)
+            self._dialer.book(peer.device).note_success(listener, now)
+        book = saved_book(self._dialer.book(peer.device))
 
         def work(db: sqlite3.Connection) -> None:
             met(db, peer.device, peer.author, address=address, found=found, version=peer.agent, now=now)
+            save_book(db, peer.device, book)
 
         await self._env.store.write(work)
-        if listener is not None and (introduced or not connection.outbound):
-            # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
-            self._dialer.remember(peer.device, (listener,), found)
 
     async def note_end(self, connection: Connection) -> None:
         """Note the end of a connection."""
@@ -254,6 +340,7 @@ class PeerDirectory:
             addresses = (join_address(*connection.remote),)
         found = self._dialer.origin(device) or (row.found if row is not None else Found.INBOUND.value)
         relay = None if connection is None else connection.route.relay
+        book = _shown_book(self._dialer.book(device))
         return Peer(
             device=device.hex(),
             author=None if author is None else did_key(author),
@@ -283,7 +370,9 @@ class PeerDirectory:
             bytes_out=connection.bytes_out if connection is not None else 0,
             problem=None
             if connection is not None
-            else self._meeting_problem(device) or self._dialer.problem(device),
+            else self._meeting_problem(device)
+            or next((entry.error for entry in book if entry.failing), None),
+            address_book=book,
             way=None if connection is None else "relayed" if connection.is_relayed else "direct",
             through=None if relay is None else view.name(relay.author)[0],
         )
@@ -300,8 +389,23 @@ class PeerDirectory:
             return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
         connect = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
         if announcement is Announcement.SEEN:
-            return Notice("no other device was found on this network yet", connect)
+            return Notice(
+                "no other device was found on this network yet; a guest Wi-Fi may keep them apart", connect
+            )
         return Notice("this network may block multicast", connect)
+
+
+def saved_book(book: AddressBook) -> SavedBook:
+    return {join_address(*entry.address): (entry.origin, entry.worked) for entry in book.entries}
+
+
+def _shown_book(book: AddressBook) -> tuple[PeerAddress, ...]:
+    shown = []
+    for entry in book.entries:
+        error, hint = (entry.failure.problem, entry.failure.advice) if entry.failure else (None, "")
+        to = join_address(*entry.address)
+        shown.append(PeerAddress(to, entry.origin, entry.worked, entry.failed, entry.is_failing, error, hint))
+    return tuple(shown)
 
 
 def fetching_of(progress: Progress) -> Fetching | None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 
-from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.model import Record
 from pknd.network.channel.connection import Connection
@@ -40,7 +39,5 @@ async def reach_holder(meetings: Meetings, record: Record) -> None:
 async def reach_device(meetings: Meetings, contact: Contact, friend: Connection | None = None) -> None:
     """Connect to a device through a common friend, or at a known address."""
     await meetings.meet_now(contact, friend)
-    for host, port in meetings.dialer.addresses(contact.device):
-        if not meetings.network.is_connected(contact.device):
-            with suppress(OSError, ChannelError):
-                await meetings.network.dial(host, port, expected=contact.device)
+    if not meetings.network.is_connected(contact.device):
+        await meetings.dialer.dial_now(contact.device)

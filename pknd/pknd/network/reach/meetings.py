@@ -126,7 +126,7 @@ class Meetings:
         return next((plan.problem for one, plan in self._plans.copy().items() if one.device == device), None)
 
     def _first_pause(self, device: DeviceId) -> float:
-        head_start = KNOWN_ADDRESS_SECONDS if self.dialer.addresses(device) else 0.0
+        head_start = KNOWN_ADDRESS_SECONDS if self.dialer.book(device).to_dial() else 0.0
         return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
 
     async def _try(self, contact: m.Contact, plan: _Plan) -> None:
@@ -183,14 +183,6 @@ class Meetings:
             await asyncio.wait((call,))
 
     async def _upgrade(self, connection: Connection, *, punching: bool) -> None:
-        device = connection.peer.device
-
-        async def dial_known() -> None:
-            for host, port in self.dialer.addresses(device):
-                if not connection.closed:
-                    with contextlib.suppress(OSError, ChannelError):
-                        await self.network.dial(host, port, expected=device)
-
-        self.tasks.begin(dial_known())
+        self.tasks.begin(self.dialer.dial_now(connection.peer.device))
         with contextlib.suppress(OSError):
             await self.direct.call(connection, contact_of(connection.peer), punching=punching)

@@ -52,6 +52,12 @@ class ReachReport:
 
     def _verdict(self, introducers: tuple[str, ...]) -> Reachability:
         friends, addresses = self.reach.friends, self.reach.addresses
+        if self.network.absent:
+            return Reachability("closed", "not reachable: it waits for its address")
+        if named := self.config.config.public_address:
+            return Reachability(
+                "open", f"reachable at {named}, says the setting public_address", address=named
+            )
         if self.config.config.reach == "off":
             direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
             return Reachability("off", "not reachable through friends", Notice("reach is off", direct))
@@ -75,6 +81,8 @@ class ReachReport:
             return Reachability("introduced", f"reachable through {names}", advice)
         if NoticeCode.PORT_NOT_ASKED.marks(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
+        if self.network.is_denied() or not (addresses.interfaces or addresses.ipv6):
+            return Reachability("closed", "no known way to this machine")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(
             "closed",

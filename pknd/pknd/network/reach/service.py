@@ -28,6 +28,7 @@ from pknd.network.reach.introducer import Introducer
 from pknd.network.reach.meetings import Meetings
 from pknd.network.reach.memory import Memory
 from pknd.network.reach.own_addresses import OwnAddresses
+from pknd.network.reach.public_address import PublicAddresses
 from pknd.network.reach.requests import Declined, RateLimit, Request, Requests
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
@@ -76,6 +77,7 @@ class Reach:
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
         self._colleagues = ColleagueAddresses(config, people, memory, dialer, candidates)
+        self.public = PublicAddresses(env, config, friends, dialer, {})
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
         self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
         self.connections = connections = Connections(network, friends, direct, requests, tasks)
@@ -96,6 +98,8 @@ class Reach:
                 self.meetings.retry_all()
             self._colleagues.review()
             self._tell_all()
+            if self.public.heard:
+                self._tasks.begin(self.public.take())
             self._tasks.begin(self.memory.save())
             pauses = self.meetings.begin_due(), self._colleagues.dial_due(self._clock())
             pause = min(filter(None, (*pauses, _MOST_PAUSE_SECONDS)))
@@ -121,6 +125,7 @@ class Reach:
     def ended(self, connection: Connection) -> None:
         """Note the end of a connection."""
         self._told.pop(connection, None)
+        self.public.heard.pop(connection, None)
         self.friends.forget(connection)
         self._colleagues.forget(connection)
         self.introducer.forget(connection)
@@ -133,6 +138,7 @@ class Reach:
             self.introducer.note(connection, message)
         else:
             self.friends.note(connection, message)
+            self.public.heard[connection] = message
         with contextlib.suppress(Declined):
             if not self.friends.relies_on(connection):
                 self._strangers.take(connection.peer.device)
@@ -178,7 +184,9 @@ class Reach:
             messages = (
                 replace(self.friends.seek_at(connection), listed=self._colleagues.shares_with(connection)),
                 replace(
-                    self.introducer.present_for(connection), colleagues=self._colleagues.for_peer(connection)
+                    self.introducer.present_for(connection),
+                    colleagues=self._colleagues.for_peer(connection),
+                    public=self.public.for_peer(connection),
                 ),
             )
             if messages != told.messages and not told.sending:

@@ -19,6 +19,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.reach.addresses import may_keep
 from pkn_protocol.records.limits import NAME_BYTES
 from pkn_protocol.records.rosters import is_circle_name, name_in
 from pkn_protocol.search.rank import Weights
@@ -33,6 +34,8 @@ from pknd.storage.config.rule import SettingRule, number_within
 # A few settings; anything longer is not ours.
 CONFIG_BYTES = 64 * 1024
 DEFAULT_PORT = 7867
+# A team's link has room for no longer name.
+_PUBLIC_NAME_CHARS = 34
 _GIB = 2**30
 # Without `max_disk`: a tenth of the volume within these.
 _AUTO_SHARE = 10
@@ -82,6 +85,7 @@ class Config:
 
     name: str | None
     listen: Listen
+    public_address: str | None
     mdns: bool
     hidden: bool
     open_port: bool
@@ -161,6 +165,15 @@ def _listen(text: str) -> Listen:
     if host.startswith("[") != host.endswith("]") or (":" in host and not host.startswith("[")):
         raise ValueError
     return Listen(str(ipaddress.ip_address(host.strip("[]"))), int(port_text))
+
+
+def _public_address(text: str) -> str:
+    parts = urlsplit(f"//{text.strip()}")
+    host, port = parts.hostname or "", DEFAULT_PORT if parts.port is None else parts.port
+    fits = ":" in host or len(host) <= _PUBLIC_NAME_CHARS
+    if parts.netloc != text.strip() or "@" in text or not (fits and may_keep(host, port, named_at="::1")):
+        raise ValueError
+    return str(Listen(host, port))
 
 
 def _switch(text: str) -> bool:
@@ -260,6 +273,15 @@ SETTINGS: dict[str, SettingRule] = {
         "Address where other people's daemons reach this one. "
         "If the default port is taken, the next free one is used.",
         needs_restart=True,
+    ),
+    "public_address": SettingRule(
+        _public_address,
+        "none",
+        f"HOST or HOST:PORT; HOST has at most {_PUBLIC_NAME_CHARS} characters, PORT is 443 or above 1023",
+        'public_address = "pkn.example.org:7867"',
+        "Address at which others reach this machine from anywhere. It goes into invitations, and friends and "
+        "colleagues keep it.",
+        open_ended=True,
     ),
     "mdns": SettingRule(
         _switch,

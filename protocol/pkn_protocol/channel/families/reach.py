@@ -11,6 +11,9 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields, checked_bytes
 from pkn_protocol.records.ids import AuthorId, DeviceId
 
+_HOST_BYTES = 253
+"""The longest name in DNS."""
+
 
 def _given(**fields: Value | None) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value}
@@ -86,7 +89,7 @@ def _colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
 
 
 def _present(f: Fields) -> m.Present:
-    seen = f.take("seen")
+    seen, host = f.take("seen"), f.optional_text("host", _HOST_BYTES)
     return m.Present(
         tuple(map(_contact, _sized(f, "contacts", 2 * KEY_BYTES, m.MOST_PRESENT))),
         None if seen is None else _host(seen),
@@ -94,6 +97,7 @@ def _present(f: Fields) -> m.Present:
         flag(f, "trusts"),
         flag(f, "helper"),
         tuple(map(_colleague, listed(f, "colleagues", m.MOST_COLLEAGUES))),
+        None if host is None else (host, f.integer("port", 1, 65_535)),
     )
 
 
@@ -105,6 +109,8 @@ def _write_present(x: m.Present) -> dict[str, Value]:
         trusts=x.trusts,
         helper=x.helper,
         colleagues=[_write_contact(contact) + _write_endpoint(at) for contact, at in x.colleagues],
+        host=x.public[0] if x.public else None,
+        port=x.public[1] if x.public else None,
     )
 
 

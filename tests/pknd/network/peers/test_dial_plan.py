@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
 
@@ -17,6 +18,8 @@ from hypothesis import strategies as st
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, ViewLimits
 from pkn_protocol.records.ids import DeviceId
+from pknd.network.channel.dial import Turn
+from pknd.network.peers.address_book import Address, AddressEntry
 from pknd.network.peers.dial_outcome import (
     FIRST_SECONDS,
     MOST_SECONDS,
@@ -29,19 +32,24 @@ from pknd.network.peers.dial_plan import (
     DIALS_AT_ONCE,
     REFUSED_SECONDS,
     SHORT_SECONDS,
-    Address,
     DialPlan,
 )
 from pknd.network.peers.dialer import GUEST_SECONDS, Dialer
+from pknd.network.peers.lookout import Lookout
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
 from tests.support.settling import settle
 
 ME, ADA, BRUNO = (DeviceId(bytes([n]) * 32) for n in (1, 2, 3))
+SILENT = "192.0.2.99"
 HERE, THERE = ("192.0.2.1", 7867), ("192.0.2.2", 7867)
 
 
 def nobody(device: DeviceId) -> bool:
     return False
+
+
+def at(*addresses: Address) -> list[AddressEntry]:
+    return [AddressEntry(address, "inbound") for address in addresses]
 
 
 def plan() -> DialPlan:
@@ -57,24 +65,23 @@ def test_waits_grow_to_a_limit_and_are_never_nothing(failures: int, chance: floa
 
 def test_a_peer_is_dialled_once_at_a_time_and_later_each_time() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     waits = []
     now = 0.0
     for _ in range(5):
         (dial,) = plans.begin(now, nobody)
         assert plans.begin(now, nobody) == []
-        plans.finished(dial, DialOutcome.FAILED, now, problem="no answer")
+        plans.finished(dial, DialOutcome.FAILED, now)
         due = plans.next_due(nobody)
         assert due is not None
         waits.append(due - now)
         now = due
     assert waits == [0.5, 1.0, 2.0, 4.0, 8.0]
-    assert plans.problem(ADA) == "no answer"
 
 
 def test_connected_peers_are_left_alone_and_dialled_again_when_lost() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     assert plans.begin(5.0, lambda device: True) == []
     assert plans.next_due(lambda device: True) is None
     plans.lost(ADA, 5.0)
@@ -84,7 +91,7 @@ def test_connected_peers_are_left_alone_and_dialled_again_when_lost() -> None:
 
 def test_one_address_is_not_dialled_for_two_targets_at_once() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "manual", 0.0)
+    plans.add(ADA, at(HERE), "manual", 0.0)
     plans.instance("x", None, [HERE], 0.0)
     (dial,) = plans.begin(0.0, nobody)
     assert plans.begin(0.5, nobody) == []
@@ -93,33 +100,49 @@ def test_one_address_is_not_dialled_for_two_targets_at_once() -> None:
     assert plans.begin(9.0, lambda device: device == ADA) == []
 
 
-def test_oneself_is_not_dialled_a_second_time() -> None:
+@pytest.mark.parametrize(
+    ("outcome", "name", "due"),
+    [
+        (DialOutcome.FAILED, "after sleep", 1001),
+        (DialOutcome.FAILED, "before", 1005),
+        (DialOutcome.REFUSED, "after sleep", 1150),
+        (DialOutcome.REFUSED, "before", 1150),
+    ],
+)
+def test_an_announcement_with_old_addresses_ends_the_pause_unless_the_peer_refused(outcome, name, due):
     plans = plan()
-    assert not plans.add(ME, [HERE], "manual", 0.0)
-    plans.instance("mine", None, [HERE], 0.0)
-    (dial,) = plans.begin(0.0, nobody)
-    plans.wrong(dial, HERE, DialOutcome.SELF)
-    plans.finished(dial, DialOutcome.SELF, 0.0)
-    assert not plans.instance("mine again", None, [HERE], 1.0)
+    plans.instance("before", ADA, [HERE], -1000.0)
+    for now in range(-1000, 1001, 200):
+        plans.finished(plans.begin(now, nobody)[0], outcome, now)
+    plans.instance(name, ADA, [HERE], 1001.0)
+    assert plans.next_due(nobody) == due
+
+
+def test_absent_colleagues_do_not_hold_up_one_who_announces_herself() -> None:
+    plans = plan()
+    for device, address in many(50).items():
+        plans.add(device, at(address), "manual", 0.0)
+    assert len(plans.begin(0.0, nobody)) == DIALS_AT_ONCE
     assert plans.next_due(nobody) is None
+    plans.instance("x", ADA, [HERE], 1.0)
+    assert [dial.key for dial in plans.begin(1.0, nobody)] == [ADA]
 
 
-def test_an_address_where_another_device_answers_is_forgotten_until_it_is_told_again() -> None:
+def test_a_waiting_user_has_a_few_devices_dialled_early_and_the_server_among_them() -> None:
     plans = plan()
-    plans.add(ADA, [HERE, THERE], "manual", 0.0)
-    (dial,) = plans.begin(0.0, nobody)
-    plans.wrong(dial, HERE, DialOutcome.WRONG_DEVICE)
-    plans.finished(dial, DialOutcome.FAILED, 0.0)
-    (dial,) = plans.begin(100.0, nobody)
-    assert dial.addresses == (THERE,)
-    plans.finished(dial, DialOutcome.FAILED, 100.0)
-    plans.add(ADA, [HERE], "mdns", 100.0)
-    assert plans.begin(200.0, nobody)[0].addresses == (HERE, THERE)
+    for device, address in many(7).items():
+        plans.add(device, at(address), "mdns", 0.0)
+    plans.add(ADA, [AddressEntry(HERE, "public")], "mdns", 0.0)
+    for dial in plans.begin(0.0, nobody):
+        plans.finished(dial, DialOutcome.FAILED, 0.0)
+    plans.hurry(lambda device: True, 0.1)
+    early = [dial.key for dial in plans.begin(0.1, nobody)]
+    assert len(early) == 4 and ADA in early
 
 
 def test_who_refuses_is_not_asked_again_soon() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     (dial,) = plans.begin(0.0, nobody)
     plans.finished(dial, DialOutcome.REFUSED, 0.0)
     assert plans.next_due(nobody) == REFUSED_SECONDS / 2
@@ -127,7 +150,7 @@ def test_who_refuses_is_not_asked_again_soon() -> None:
 
 def test_a_new_network_lets_everybody_be_tried_at_once() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     for now in (0.0, 1.0, 3.0):
         (dial,) = plans.begin(now, nobody)
         plans.finished(dial, DialOutcome.FAILED, now)
@@ -137,7 +160,7 @@ def test_a_new_network_lets_everybody_be_tried_at_once() -> None:
 
 def test_new_addresses_of_a_peer_that_failed_are_tried_at_once_and_first() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "manual", 0.0)
+    plans.add(ADA, at(HERE), "manual", 0.0)
     for now in (0.0, 1.0, 3.0):
         (dial,) = plans.begin(now, nobody)
         plans.finished(dial, DialOutcome.FAILED, now)
@@ -165,20 +188,20 @@ def most_targets(monkeypatch: pytest.MonkeyPatch) -> int:
 
 def test_a_flood_of_instances_costs_a_bounded_amount_and_no_peer_that_was_met(most_targets: int) -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "manual", 0.0)
+    plans.add(ADA, at(HERE), "manual", 0.0)
     for number in range(most_targets * 2):
         plans.instance(f"flood {number}", None, [(f"10.0.{number % 250}.{number // 250}", 1)], 0.0)
-    assert len(plans._targets) == most_targets and ADA in plans._targets
+    assert len(plans.targets) == most_targets and ADA in plans.targets
     assert len(plans.begin(1.0, nobody)) == DIALS_AT_ONCE
 
 
 def test_a_flood_of_strangers_who_dial_us_takes_nobodys_place(most_targets: int) -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "manual", 0.0)
+    plans.add(ADA, at(HERE), "manual", 0.0)
     plans.instance("near", None, [THERE], 0.0)
     for number in range(most_targets * 2):
-        plans.add(DeviceId(number.to_bytes(32, "big")), [(f"10.0.0.{number % 250}", 1)], "inbound", 0.0)
-    assert len(plans._targets) == most_targets and {ADA, "near"} <= plans._targets.keys()
+        plans.add(DeviceId(number.to_bytes(32, "big")), at((f"10.0.0.{number % 250}", 1)), "inbound", 0.0)
+    assert len(plans.targets) == most_targets and {ADA, "near"} <= plans.targets.keys()
 
 
 @pytest.mark.parametrize("code", list(CloseCode))
@@ -202,8 +225,14 @@ class Scripted:
     async def drop(self, device: DeviceId, reason: str) -> None:
         self.connected.discard(device)
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> Any:
+    def check(self, device: DeviceId) -> None:
+        pass
+
+    async def dial(self, host: str, port: int, *, expected: DeviceId | None, turn: Turn) -> Any:
         self.dialled[(host, port)] += 1
+        if host == SILENT:
+            await asyncio.Event().wait()
+        await turn()
         if self.gate is not None:
             await self.gate()
         answer = self.devices.get((host, port), ConnectionRefusedError("connection refused"))
@@ -314,7 +343,51 @@ async def test_why_a_peer_cannot_be_reached_is_told() -> None:
     dialling = dialer(connections, [ADA])
     dialling.remember(ADA, (HERE,), "manual")
     await run(dialling)
-    assert dialling.problem(ADA) == "another device answers at this address"
+    [entry] = dialling.book(ADA).entries
+    assert entry.failure and entry.failure.problem == "another device answers at this address"
+
+
+async def test_silent_addresses_do_not_hold_up_the_next_and_only_one_gets_a_handshake() -> None:
+    handshakes = []
+
+    async def slow_handshake() -> None:
+        handshakes.append(True)
+        await asyncio.sleep(0.6)
+
+    connections = Scripted({HERE: ADA, THERE: ADA}, gate=slow_handshake)
+    dialling = dialer(connections, [ADA])
+    dialling.remember(ADA, ((SILENT, 1), (SILENT, 2), HERE, THERE), "manual")
+    await run(dialling)
+    assert (connections.connected, len(connections.dialled), len(handshakes)) == ({ADA}, 4, 1)
+
+
+async def test_an_announcement_overtakes_a_dial_to_the_old_address() -> None:
+    connections = Scripted({HERE: ADA})
+    dialling = dialer(connections, [ADA])
+    dialling.remember(ADA, [(SILENT, 1)], "manual")
+    asyncio.get_running_loop().call_later(0.5, dialling.seen, found(ADA, HERE))
+    await run(dialling)
+    assert connections.connected == {ADA}
+
+
+async def test_the_search_is_steady_while_the_user_waits_and_else_ever_slower() -> None:
+    clock, is_inviting = asyncio.get_running_loop().time, False
+    lookout, times = Lookout(clock), [clock()]
+
+    async def expects_guests() -> bool:
+        return is_inviting
+
+    async def pauses(seconds: int) -> list[float]:
+        del times[:-1]
+        await settle(seconds=seconds)
+        return [round(later - earlier, -1) for earlier, later in pairwise(times)]
+
+    running = asyncio.create_task(lookout.run(lambda: times.append(clock()), expects_guests))
+    assert (await pauses(13_000))[-11:] == [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 3600, 3600]
+    is_inviting = True
+    lookout.renew()
+    assert (await pauses(1000))[1:91] == [10] * 90
+    running.cancel()
 
 
 def many(count: int) -> dict[DeviceId, Address]:
@@ -401,7 +474,7 @@ async def test_a_crowded_friend_is_dialled_again_when_the_last_other_one_goes() 
 
 def test_who_was_sent_away_since_there_were_too_many_is_not_dialled_soon() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     plans.lost(ADA, 10.0, refused=True)
     assert plans.begin(20.0, nobody) == []
     assert plans.begin(10.0 + REFUSED_SECONDS, nobody)
@@ -409,7 +482,7 @@ def test_who_was_sent_away_since_there_were_too_many_is_not_dialled_soon() -> No
 
 def test_a_peer_whose_connections_end_at_once_is_dialled_ever_later() -> None:
     plans = plan()
-    plans.add(ADA, [HERE], "mdns", 0.0)
+    plans.add(ADA, at(HERE), "mdns", 0.0)
     now, dials = 0.0, 0
     while now < 3600:
         for dial in plans.begin(now, nobody):

@@ -6,6 +6,7 @@ import asyncio
 import os
 import sys
 from collections.abc import AsyncIterator, Callable
+from ipaddress import IPv4Interface
 from pathlib import Path
 
 import ifaddr
@@ -43,7 +44,11 @@ class Seen:
         )
 
     def of(self, device: DeviceId) -> list[FoundInstance]:
-        return [f for f in self.found if blinded_id(device, f.instance.partition(".")[0]) == f.blinded]
+        return [
+            f
+            for f in dict.fromkeys(self.found)
+            if blinded_id(device, f.instance.partition(".")[0]) == f.blinded
+        ]
 
     async def until(self, what: Callable[[], bool]) -> None:
         async with asyncio.timeout(PATIENCE_SECONDS):
@@ -201,6 +206,15 @@ def test_addresses_are_bounded_and_those_of_this_machine_left_out() -> None:
     found = read(announced(addresses=["127.0.0.1", *many]))
     assert found is not None and len(found.addresses) == 8 and "127.0.0.1" not in found.addresses
     assert read(announced(addresses=["127.0.0.1"]), loopback=True) is not None
+
+
+def test_the_own_subnet_comes_before_the_bridges_of_containers() -> None:
+    bridges = [f"172.{n}.0.1" for n in range(17, 29)]
+    subnets = [IPv4Interface("172.17.0.1/16"), IPv4Interface("192.168.1.9/24")]
+    found = read_announcement(
+        "x", announced(addresses=[*bridges, "192.168.1.2"]), loopback=False, subnets=subnets
+    )
+    assert found is not None and found.addresses[:2] == ("192.168.1.2", "172.18.0.1")
 
 
 @given(st.dictionaries(st.sampled_from([b"v", b"id", b"x"]), st.binary(max_size=40) | st.none()))

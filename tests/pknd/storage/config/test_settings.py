@@ -26,6 +26,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
     assert ConfigFile(path, {}).config == Config(
         name="Ada",
         listen=Listen("127.0.0.1", 7867),
+        public_address="pkn.example.org:7867",
         hidden=True,
         mdns=False,
         open_port=False,

@@ -84,6 +84,7 @@ async def _show(
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
+        unreached=peers.unreached,
         firewall=await asyncio.to_thread(_firewall_advice, peers),
         undelivered=await services.network.deliveries.undelivered(),
         trouble=trouble,

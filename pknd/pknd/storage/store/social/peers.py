@@ -10,8 +10,10 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 
 MOST_ADDRESSES = 8
-"""Addresses remembered for a peer, the latest that worked first."""
+"""Addresses at which a peer was met, the latest first. Others are told the first of them."""
 MOST_PEERS = 10_000
+SavedBook = dict[str, tuple[str, int | None]]
+"""The origin and the last success of each address."""
 
 
 @value_class
@@ -19,6 +21,7 @@ class PeerRow:
     device: DeviceId
     author: AuthorId | None
     addresses: tuple[str, ...]
+    book: SavedBook
     found: str
     last_seen: int | None
     rtt_ms: float | None
@@ -27,11 +30,12 @@ class PeerRow:
     bytes_out: int
     violations: int
     refused_until: int
+    public_address: str | None
 
 
 _COLUMNS = (
     "device, author, addresses, found, last_seen, rtt_ms, version, bytes_in, bytes_out, violations,"
-    " refused_until"
+    " refused_until, public_address, address_book"
 )
 
 
@@ -101,6 +105,17 @@ def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, addr
         )
 
 
+def save_book(db: sqlite3.Connection, device: DeviceId, book: SavedBook) -> None:
+    db.execute("UPDATE peer SET address_book = ? WHERE device = ?", (json.dumps(book), device))
+
+
+def save_public_address(
+    db: sqlite3.Connection, device: DeviceId, address: str | None, book: SavedBook
+) -> None:
+    db.execute("UPDATE peer SET public_address = ? WHERE device = ?", (address, device))
+    save_book(db, device, book)
+
+
 def left(
     db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
 ) -> None:
@@ -159,5 +174,5 @@ def _forget_strangers(db: sqlite3.Connection) -> None:
 
 
 def _row(row: tuple[object, ...]) -> PeerRow:
-    device, author, addresses, *rest = row
-    return PeerRow(device, author, tuple(json.loads(str(addresses))), *rest)  # type: ignore[arg-type]
+    device, author, addresses, *rest, book = row
+    return PeerRow(device, author, tuple(json.loads(str(addresses))), json.loads(str(book)), *rest)  # type: ignore[arg-type]

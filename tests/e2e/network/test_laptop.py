@@ -1,0 +1,72 @@
+"""Laptops in an ordinary life: they meet, or the peer list says why not."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.support.harness import running, wait_for
+from tests.support.internet import Machine, internet
+from tests.support.laptop_day import NO_CALLERS, LaptopDay, set_firewall
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("routers")]
+
+
+def faults(machine: Machine) -> set[str]:
+    return {alert["code"] for alert in machine.get("status")["alerts"] if alert["next"]}
+
+
+def test_a_laptop_meets_its_server_after_each_event_of_a_day(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        assert len(LaptopDay(net).live_with_pkn()) == 5
+
+
+def test_a_blocked_stranger_is_listed_and_a_blocked_friend_and_a_copied_home_are_faults(
+    tmp_path: Path,
+) -> None:
+    closed = NO_CALLERS.replace("drop", "reject with tcp reset")
+    with internet(tmp_path) as net:
+        home = net.home()
+        anna, bruno, copy = (net.laptop(name, home) for name in ("Anna", "Bruno", "Copy"))
+        for machine in (anna, bruno, copy):
+            machine.mdns = True
+            set_firewall(machine, closed)
+        with running(anna, bruno):
+            wait_for("the stranger", lambda: bool(anna.get("peers")["unreached"]))
+            assert f"{bruno.host}:7867 (mdns) failed" in anna.run("peers").stderr and not faults(anna)
+            set_firewall(bruno, "")
+            anna.dial(bruno)
+            anna.trust(bruno)
+            bruno.stop()
+            wait_for("his absence", lambda: bool(anna.peer(bruno)["problem"]))
+            assert not faults(anna)
+            shutil.copytree(bruno.home, copy.home, dirs_exist_ok=True)
+            set_firewall(bruno, closed)
+            bruno.start()
+            wait_for("the fault", lambda: faults(anna) == {"blocked-neighbour"})
+            with running(copy):
+                wait_for("the twin", lambda: "copied-home" in faults(bruno) & faults(copy))
+            wait_for("its end", lambda: "copied-home" not in faults(bruno))
+
+
+def test_a_daemon_waits_for_the_address_of_its_setting_and_names_each_failure(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        server, anna = net.server("Server"), net.server("Anna")
+        server.listen, server.host = "", "203.0.113.77"
+        server.home.mkdir(0o700, parents=True)
+        (server.home / "config.toml").write_text(f'listen = "{server.host}:7867"', encoding="utf-8")
+        with running(server, anna):
+            assert faults(server) == {"listen-absent"} and server.get("status")["listen"] == []
+            server.namespace.ip(f"address add {server.host}/24 dev wan")
+            for address, advice in {
+                "nas.invalid": "spelling",
+                f"{server.host}:7000": "start pkn there",
+                "198.51.100.1": "that network or VPN",
+            }.items():
+                assert advice in anna.run("connect", address).stderr
+            anna.namespace.ip("route add prohibit 198.51.100.1")
+            assert "denies" in anna.run("connect", "198.51.100.1").stderr
+            wait_for("the listener", lambda: not faults(server))
+            anna.dial(server)
