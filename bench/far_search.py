@@ -8,9 +8,7 @@ from __future__ import annotations
 import os
 import random
 import re
-import sqlite3
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
 from itertools import count, pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -55,9 +53,6 @@ def run() -> Iterator[Figure]:
             )
         asker, holder = pair = [Node(name, folder) for name in ("Dora", "Emil")]
         fill(holder.home, _FRIENDS)
-        with closing(sqlite3.connect(holder.home / "pkn.db")) as db, db:
-            # Seeking the missing texts in the background would drown the queries.
-            db.execute("DELETE FROM payload")
         with running(*pair):
             _link(pair)
             wait_until_idle(holder)

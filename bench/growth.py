@@ -1,5 +1,7 @@
 """Costs of a home with many own notes for trusted people, beside one with a tenth of them.
 
+Then the same for small events, in a home with many notes of friends.
+
 Times are CPU times of the daemon, which other work on the machine changes far less than wall times.
 """
 
@@ -11,6 +13,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 import pkn_client
+from bench import events
 from bench.daemons import ask, client_of, cpu_seconds, import_folder, resident_mib, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure
@@ -20,6 +23,7 @@ from pkn_protocol.control.summaries import ITEMS
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 NOTES = sized(100, 10_000, 100_000)
+FRIENDS_NOTES = sized(500, 10_000, 100_000)
 _REQUESTS = sized(5, 100, 200)
 # Counting the records themselves would take CPU time from the daemons.
 _RECORDS = "SELECT total(documents) FROM document_total"
@@ -31,6 +35,11 @@ def run() -> Iterator[Figure]:
         small, large = (_measure(Path(temporary) / str(size), size) for size in (fewer, NOTES))
     for (name, unit), value in large.items():
         yield Figure(f"{name}, {NOTES:,} notes", value, unit, beside=(f"{fewer:,} notes", small[name, unit]))
+    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        folders = {size: Path(temporary) / str(size) for size in (FRIENDS_NOTES // 10, FRIENDS_NOTES)}
+        for size, folder in folders.items():
+            events.prepare(folder, size)
+        yield from events.compare(folders)
 
 
 def _measure(folder: Path, size: int) -> dict[tuple[str, str], float]:

@@ -125,6 +125,11 @@ CREATE TRIGGER news_change_20 AFTER UPDATE ON circle_member WHEN EXISTS (SELECT 
 CREATE TRIGGER news_change_21 AFTER DELETE ON circle_member WHEN EXISTS (SELECT 1 FROM news)
     BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
 
+CREATE TABLE claim_stamp (
+    author BLOB PRIMARY KEY,
+    stamp BLOB NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE device (
     device BLOB PRIMARY KEY,
     author BLOB NOT NULL,
@@ -590,6 +595,7 @@ CREATE TABLE named_id (
     named BLOB NOT NULL,
     PRIMARY KEY (record, named)
 ) WITHOUT ROWID;
+CREATE INDEX named_id_named ON named_id(named);
 
 CREATE TABLE near (
     author BLOB PRIMARY KEY
@@ -843,6 +849,7 @@ CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL
 CREATE INDEX record_feed ON record(feed_url) WHERE feed_url IS NOT NULL;
 CREATE INDEX record_grant ON record(scope, author, time, id) WHERE kind = 'grant';
 CREATE INDEX record_head ON record(item, author) WHERE head;
+CREATE INDEX record_in_circle ON record(kind) WHERE instr(audience, '/');
 CREATE INDEX record_inner ON record(inner) WHERE inner IS NOT NULL;
 CREATE INDEX record_item ON record(item, kind) WHERE item IS NOT NULL;
 CREATE INDEX record_kind ON record(kind, author, time, head, shown);
@@ -856,6 +863,8 @@ CREATE INDEX record_remark ON record(item, kind, author, time)
     WHERE kind IN ('comment', 'rating', 'share', 'tagging');
 CREATE INDEX record_remark_shown ON record(item, kind, author)
     WHERE kind IN ('comment', 'rating', 'share', 'tagging') AND shown;
+CREATE INDEX record_sealed_remark ON record(audience)
+    WHERE kind IN ('comment', 'rating', 'tagging') AND audience NOT NULL;
 CREATE INDEX record_unopened ON record(scope) WHERE kind = 'sealed' AND inner IS NULL;
 CREATE INDEX record_url ON record(url, kind) WHERE url IS NOT NULL;
 CREATE INDEX record_without_effect ON record(author) WHERE NOT understood;
@@ -863,6 +872,14 @@ CREATE TRIGGER bookmark_went AFTER DELETE ON record WHEN old.kind = 'bookmark' B
     DELETE FROM web_page WHERE item = old.item AND NOT EXISTS (
         SELECT 1 FROM record WHERE item = old.item AND +kind = 'bookmark'
     );
+END;
+CREATE TRIGGER claim_came AFTER INSERT ON record WHEN new.kind IN ('profile', 'vouch') BEGIN
+    INSERT INTO claim_stamp VALUES (new.author, randomblob(16)) ON CONFLICT DO UPDATE SET stamp = excluded.stamp;
+END;
+CREATE TRIGGER claim_went AFTER DELETE ON record WHEN old.kind IN ('profile', 'vouch') BEGIN
+    UPDATE claim_stamp SET stamp = randomblob(16) WHERE author = old.author;
+    DELETE FROM claim_stamp WHERE author = old.author
+        AND NOT EXISTS (SELECT 1 FROM record WHERE kind IN ('profile', 'vouch') AND author = old.author);
 END;
 CREATE TRIGGER comment_came AFTER UPDATE OF shown ON record
     WHEN new.kind = 'comment' AND new.shown AND NOT old.shown

@@ -228,7 +228,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("news_change", "document_change", "awaited_text"),
         "read_mark",  # without it, a page shows no changes since the last visit
         *("rendering", "rendering_source"),
-        "roster_stamp",
+        *("roster_stamp", "claim_stamp"),
         *("item_state", "late_version", "stale_item", "folder_setting"),
         *("admin", "admin_record"),  # the daemon reads them from the circles again
         "borrowed_lines",  # without it, a later erasure keeps more lines

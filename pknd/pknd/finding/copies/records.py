@@ -265,7 +265,7 @@ def _ended_records(db: sqlite3.Connection, item: Cid, source: Source, view: Peop
 
 def _erase(db: sqlite3.Connection, records: Sequence[Held]) -> None:
     if remove_records(db, [held.rowid for held in records]).records:
-        erasure_needed(db)
+        erasure_needed(db, may_wait=True)
 
 
 def _is_older(record: Record, held: Record) -> bool:

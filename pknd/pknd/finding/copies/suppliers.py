@@ -20,7 +20,7 @@ from pknd.storage.store.records.version_list import writers_of
 _COMMENT_LINKS = (
     "FROM record JOIN named_id ON named_id.record = record.rowid WHERE kind = 'comment' AND shown"
 )
-_DELETED = "SELECT 1 FROM retracted WHERE item = ?"
+_HELD_OR_DELETED = "SELECT 1 FROM record WHERE id = ?1 UNION ALL SELECT 1 FROM retracted WHERE item = ?1"
 _MOST_TEXTS = 200
 """Texts that are read for their links, or shares for their items."""
 
@@ -62,7 +62,10 @@ def wanted_shares(db: sqlite3.Connection, condition: str = "1", *values: object)
 
 def missing_shares(db: sqlite3.Connection, sent: Collection[Cid]) -> list[Wanted]:
     """List the missing items to ask a sender of shares for. Others' sealed shares must stay secret."""
-    shares = [share for share in wanted_shares(db) if share.item in sent] + wanted_shares(db, "+scope = x''")
+    shares = [share for item in sent for share in wanted_shares(db, "item = ?", item)]
+    if shares:
+        # This reads all shares, so a share of a near item must not cause it.
+        shares += wanted_shares(db, "+scope = x''")
     return [share for share in dict.fromkeys(shares) if not current_version(db, share.item)]
 
 
@@ -86,13 +89,13 @@ def wanted_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Wanted
 def wanted_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Wanted]:
     """List the missing items that an item's text and comments link."""
     heads = [held.record for held in held_versions(db, state_of(db, item).heads)]
-    links = {cid: head for head in heads for cid in body_of(head).links}
-    rows = db.execute(f"SELECT named, block {_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MOST_TEXTS))
-    links = {Cid(named): decoded(block) for named, block in rows} | links
+    rows = db.execute(f"SELECT named, id {_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MOST_TEXTS))
+    links = dict(rows.fetchall()) | {cid: head.id for head in heads for cid in body_of(head).links}
     return [
-        Wanted(cid, cid, _suppliers(db, [text], view))
+        Wanted(cid, cid, _suppliers(db, [held.record], view))
         for cid, text in links.items()
-        if not (get(db, cid) or current_version(db, cid) or db.execute(_DELETED, (cid,)).fetchone())
+        if not (db.execute(_HELD_OR_DELETED, (cid,)).fetchone() or current_version(db, cid))
+        and (held := get(db, text))
     ]
 
 

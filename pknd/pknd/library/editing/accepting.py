@@ -139,7 +139,8 @@ class Accepting:
         keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)
         rows = db.execute(
             "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
-            " SELECT item FROM record WHERE kind = 'comment' AND audience = ?"
+            " SELECT item FROM record INDEXED BY record_sealed_remark"
+            " WHERE kind IN ('comment', 'rating', 'tagging') AND +kind = 'comment' AND audience = ?"
             " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
             ") GROUP BY item HAVING max(kind = 'page')",
             (self._env.now() + MOST_AHEAD_MS, circle_of_one(keys.author)),

@@ -33,7 +33,7 @@ TURN_SECONDS = 5.0
 _GATHER_SECONDS = 0.5
 _CATCH_UP_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
-_CAUSES = (Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE)
+_CAUSES = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
 
 _Limits = Mapping[str, set[frozenset[bytes]]]
 """For each circle, the sets of epochs readable by members who lack access to its full history."""

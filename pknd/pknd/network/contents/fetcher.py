@@ -5,9 +5,19 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager
+from collections import deque
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Mapping,
+    Sequence,
+)
+from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
+from weakref import WeakSet
 
 from cachetools import LRUCache
 
@@ -18,6 +28,7 @@ from pkn_protocol.records.limits import PAYLOAD_BYTES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.search.believed import document_of, is_text
+from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
@@ -25,13 +36,19 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.download import ContentDownload
 from pknd.network.contents.fetched_item import ItemGone
-from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
+from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests, lacked_by_all
 from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
 from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
+from pknd.storage.store.contents.blocks import bytes_used, is_complete
+from pknd.storage.store.contents.missing import (
+    MissingContent,
+    missing_contents,
+    missing_rows,
+    missing_rows_of,
+)
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import Held, get_row, is_in_row
 from pknd.storage.store.records.supplied import copy_of, is_shared
@@ -47,8 +64,11 @@ circles. A sketch lacks most of their words, and earlier releases signed none fo
 _DOCUMENTS_SHARE = 0.5
 """Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
 BACKGROUND_EVERY_S = 60.0
+"""Between two looks at the room. A peer that has connected is first asked again after this time."""
 FIRST_RETRY_S = 1.0
-"""A peer that passes a record on may not have its text yet. Each further pause is twice as long."""
+"""A peer that passes a record on may not have its text yet."""
+MOST_RETRY_S = 3600.0
+"""Each pause is twice the last one, up to this. No message tells that a peer has got a text after all."""
 _GATHER_S = 0.1
 """Records often come in a row. Their texts then share a request and a transaction."""
 MOST_PUT_OFF_S = 30.0
@@ -57,8 +77,6 @@ because a peer could announce more records for ever."""
 _BACKGROUND_PATIENCE_S = 30.0
 _SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
-_LOOKS = 8192
-"""Texts that are listed at once, which reads all missing ones."""
 _BATCH = 32
 """Downloads between two checks of the room."""
 _AT_ONCE = 4
@@ -66,7 +84,7 @@ _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
 _MOST_PROBLEMS = 256
 _MOST_PASSED = 50_000
-_TOPICS = (Topic.MISSING_CONTENTS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class SharedDownload:
@@ -90,6 +108,17 @@ class SharedDownload:
         """Wait for progress since `download.changes` had that count, or for the end."""
         if not self.is_over:
             await self.download.changes.since(count)
+
+
+@dataclass(slots=True)
+class _Round:
+    """Repeated tries of some rows at all peers, or else of all missing contents at one peer."""
+
+    pause: float
+    rows: list[int]
+    peer: Connection | None = None
+    due: float = 0.0
+    is_first: bool = True
 
 
 class Fetcher:
@@ -119,12 +148,8 @@ class Fetcher:
         """By row and id, since a row can pass to another record, and a record to another row."""
         self._passed: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
-        self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
-        """Own items whose content these devices do not have."""
         self._tasks = Tasks(failed=None)
         self._wake = env.store.changes.wakeup(*_TOPICS)
-        self._last_arrival = self._last_listing = 0
-        """Values of `_news` when records of near people arrived, and when missing contents were listed."""
         self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
         self.from_mailbox: Callable[[Held], Awaitable[bool]] | None = None
@@ -138,40 +163,40 @@ class Fetcher:
         return list(self._network.connections.values())
 
     @property
-    def _news(self) -> int:
-        return self._env.store.changes.count(*_TOPICS)
-
-    @property
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is at contents that it has not tried before, or may soon be."""
-        return self._is_at_new or (
-            self._last_arrival > self._last_listing and bool(self._network.connections)
-        )
+        return self._is_at_new and bool(self._network.connections)
 
     def records_came(self, records: Sequence[Record]) -> None:
         """Note that the texts of received records will be fetched soon, if their authors are near."""
         view = self._people.view
         if any(one.author in view.distances or one.author in view.writers for one in records):
-            self._last_arrival = self._news
+            self._is_at_new |= bool(self._env.store.changes.missed)
 
     async def run(self) -> None:
-        """Fetch short texts in the background, as long as the daemon runs."""
-        pause, before = BACKGROUND_EVERY_S, set[Cid]()
+        """Fetch texts in the background, a step at a time. New rounds go before those in progress."""
+        clock, met, limits = self._env.monotonic, WeakSet[Connection](), await self._limits()
+        waiting, begun = list[_Round](), deque[tuple[_Round, AsyncIterator[bool]]]()
         while True:
-            woken = await self._wake.wait(pause, gather=_GATHER_S)
-            if not woken and self._env.keys.author in self._network.authors():
-                # Another device of the user may have fetched them meanwhile.
-                self._not_had[1].clear()
+            self._is_at_new &= bool(self._env.store.changes.missed or (begun and begun[0][0].is_first))
+            if self._wake.is_set() or not begun:
+                pauses = (round_.due - clock() for round_ in waiting)
+                await self._wake.wait(min([BACKGROUND_EVERY_S, *pauses]), gather=_GATHER_S)
             await self._records_come_first()
-            try:
-                tried = await self._background(before) if self._connections() else set()
-            finally:
-                self._is_at_new = False
-            if tried - before:
-                pause = FIRST_RETRY_S
-            else:
-                pause = min(2 * pause, BACKGROUND_EVERY_S) if tried else BACKGROUND_EVERY_S
-            before = tried
+            new = [_Round(BACKGROUND_EVERY_S, [], peer) for peer in self._connections() if peer not in met]
+            met.update(self._connections())
+            if rows := await self._newly_wanted(limits):
+                new.append(_Round(FIRST_RETRY_S, sorted(rows)))
+            now, present = clock(), {None, *self._connections()}
+            begun.extendleft((round_, self._try(round_, limits)) for round_ in new)
+            begun.extend((round_, self._try(round_, limits)) for round_ in waiting if round_.due <= now)
+            waiting = [round_ for round_ in waiting if round_.due > now and round_.peer in present]
+            if begun and not await anext(begun[0][1], False):
+                over, _ = begun.popleft()
+                # The peers' own rounds take over the rows that stay missing.
+                if over.peer or (over.rows and over.pause < MOST_RETRY_S):
+                    pause = min(2 * over.pause, MOST_RETRY_S)
+                    waiting.append(replace(over, pause=pause, due=clock() + over.pause, is_first=False))
 
     async def fetch(self, held: Held, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
@@ -274,72 +299,100 @@ class Fetcher:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
 
-    async def _background(self, before: set[Cid]) -> set[Cid]:
-        """Try each wanted content once, and return the records that were tried."""
-        view, files = self._people.view, self._env.store.files
-        if files.spoiled:
+    async def _limits(self) -> dict[AuthorId, int]:
+        """Return the size up to which each author's contents are fetched unasked."""
+        view, limits = self._people.view, dict[AuthorId, int]()
+        for has_room, farthest, size in (
+            (await self._room.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
+            (await self._room.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
+        ):
+            if has_room:
+                near = (author for author, distance in view.distances.items() if distance <= farthest)
+                limits |= dict.fromkeys((*near, *view.writers), size)
+        return limits | {view.me: PAYLOAD_BYTES}
+
+    async def _newly_wanted(self, limits: dict[AuthorId, int]) -> set[int]:
+        """Update `limits`, and return the rows whose content has gone missing, or is now within them."""
+        store, me, present = self._env.store, self._env.keys.author, await self._limits()
+        if store.files.spoiled and self._connections():
             # Blocks of own items are let go only on request: perhaps no other device has them.
-            await self._env.store.write(lambda db: let_go_of_spoiled(db, files, unless_of=view.me))
-        if records := self.withheld.records:
-            self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
+            await store.write(lambda db: let_go_of_spoiled(db, store.files, unless_of=me))
+        rows = {store.changes.missed.popleft() for _ in range(len(store.changes.missed))}
+        if raised := [author for author, size in present.items() if size > limits.get(author, 0)]:
+            rows.update(await store.read(partial(missing_rows_of, authors=raised)))
+        limits.clear()
+        limits.update(present)
+        return rows
+
+    async def _try(self, round_: _Round, limits: Mapping[AuthorId, int]) -> AsyncIterator[bool]:
+        """Try each content of a round once, and yield True after each step."""
+        read = self._env.store.read
+        peers = [peer for peer in self._connections() if round_.peer in (None, peer)]
+        if not round_.is_first and (records := self.withheld.records):
+            self.withheld.forget(await read(lambda db: gone_of(db, records)))
         if len(self._passed) > _MOST_PASSED:
             self._passed.clear()
-        devices = frozenset(connection.peer.device for connection in self._connections())
-        if devices != self._not_had[0]:
-            self._not_had = (devices, set())
-        tried: set[Cid] = set()
-        while True:
-            view = self._people.view
-            near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
-            near |= view.writers
-            closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.writers
-            if not await self._room.has_room():
-                near = set()
-            if not await self._room.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE):
-                closest = set()
-            news = self._news
-            without = frozenset(tried | self._passed | self._not_had[1])
-            listed = await self._env.store.read(
-                partial(_wanted_unasked, me=view.me, near=near, closest=closest, without=without)
-            )
-            self._last_listing, self._is_at_new = news, any(cid not in before for _, cid in listed)
-            if not listed:
-                return tried
-            async with aclosing(self._fetch_listed(listed)) as steps:
-                async for done in steps:
-                    tried.update(done)
-                    await self._records_come_first()
-                    if self._news != news:
-                        # Newer texts come first.
-                        await asyncio.sleep(_GATHER_S)
-                        break
-                    if near and not await self._room.has_room():
-                        break
 
-    async def _fetch_listed(self, listed: Sequence[tuple[int, Cid]]) -> AsyncGenerator[list[Cid], None]:
-        """Fetch contents in steps, and yield the records that each step has tried."""
-        read, me = self._env.store.read, self._env.keys.author
-        for part in parts(listed, MOST_HAVE):
-            left: dict[int, Record] = {}
-            for held in await read(partial(_still_held, listed=part)):
-                if held.record.author == me or _has_text(held.record):
-                    left[held.rowid] = held.record
-                else:
-                    self._passed.add(held.record.id)
-            if not left:
-                yield []
-            not_begun = [record for row, record in left.items() if (row, record.id) not in self._running]
-            for request in in_requests(not_begun):
-                rows = await self.fetch_small(request)
-                if came := [left.pop(row).id for row in rows if row in left]:
-                    self.withheld.forget(came)
-                    yield came
-            # New notes wait for the end of a step.
-            step = _AT_ONCE if any(_size(one) > BACKGROUND_BYTES for one in left.values()) else _BATCH
-            for batch in parts([(row, record.id) for row, record in left.items()], step):
-                self._not_had[1].update(cid for row, cid in batch if left[row].author == me)
-                await self._download(await read(partial(_still_held, listed=batch)))
-                yield [cid for _, cid in batch]
+        def wanted(db: sqlite3.Connection, rows: Collection[int]) -> list[MissingContent]:
+            return [
+                content
+                for content in missing_contents(db, rows, short_bytes=BACKGROUND_BYTES)
+                if content.size <= limits.get(content.author, -1) and content.id not in self._passed
+            ]
+
+        rows = [] if not peers else await read(missing_rows) if round_.peer else round_.rows
+        if round_.peer or not round_.is_first:
+            # Most of these are still nowhere, and one request asks for many.
+            asked, rows, round_.rows = rows, [], []
+            for part in parts(asked, MOST_HAVE):
+                contents = await read(partial(wanted, rows=part))
+                round_.rows += [] if round_.peer else [content.row for content in contents]
+                rows += [content.row for content in await self._obtainable(contents, peers)]
+                self._is_at_new |= round_.is_first and bool(rows)
+                yield True
+        for part in parts(await read(lambda db: [content.row for content in wanted(db, rows)]), MOST_HAVE):
+            contents = await read(partial(wanted, rows=part))
+            self._is_at_new |= round_.is_first and bool(contents)
+            async for _ in self._fetch_listed(contents, peers):
+                yield True
+                if any(content.author not in limits for content in contents):
+                    break  # The room is used up.
+            yield True
+
+    async def _obtainable(
+        self, contents: Sequence[MissingContent], peers: list[Connection]
+    ) -> list[MissingContent]:
+        """Pick the contents that are worth a download. A signer's refusal counts only there."""
+        devices, withheld = {peer.peer.device for peer in peers}, self.withheld.records
+        doubtful = {
+            content.cid
+            for content in contents
+            if not content.is_begun and (content.signer not in devices or content.row in withheld)
+        }
+        lacked = await lacked_by_all(peers, doubtful)
+        return [content for content in contents if content.cid not in lacked]
+
+    async def _fetch_listed(
+        self, contents: Sequence[MissingContent], peers: list[Connection]
+    ) -> AsyncIterator[None]:
+        """Fetch contents, and yield after each step."""
+        read, left = self._env.store.read, dict[int, Record]()
+        for held in await read(partial(_still_held, listed=contents)):
+            if held.record.author == self._env.keys.author or _has_text(held.record):
+                left[held.rowid] = held.record
+            else:
+                self._passed.add(held.record.id)
+        not_begun = [record for row, record in left.items() if (row, record.id) not in self._running]
+        for request in in_requests(not_begun):
+            rows = await self.fetch_small(request)
+            self.withheld.forget([left.pop(row).id for row in rows if row in left])
+            yield
+        rest = await self._obtainable([content for content in contents if content.row in left], peers)
+        # New notes wait for the end of a step.
+        step = _AT_ONCE if any(content.size > BACKGROUND_BYTES for content in rest) else _BATCH
+        for batch in parts(rest, step):
+            await self._download(await read(partial(_still_held, listed=batch)))
+            yield
 
     async def fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
         """Fetch a part of `in_requests`, and return the rows whose content is here now."""
@@ -399,21 +452,9 @@ def _size(record: Record) -> int:
     return item.payload.size if isinstance(item, Item) and item.payload is not None else 0
 
 
-def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> list[Held]:
+def _still_held(db: sqlite3.Connection, listed: Sequence[MissingContent]) -> list[Held]:
     """Read records by row and id, without those that were retracted or replaced since they were listed."""
-    found = ((get_row(db, row), cid) for row, cid in listed)
+    found = ((get_row(db, content.row), content.id) for content in listed)
     return [
         held for held, cid in found if held is not None and held.record.id == cid and held.head and held.shown
     ]
-
-
-def _wanted_unasked(
-    db: sqlite3.Connection, me: AuthorId, near: set[bytes], closest: set[bytes], without: frozenset[Cid]
-) -> list[tuple[int, Cid]]:
-    """List missing own contents, else short ones of near authors, else larger ones of the closest."""
-    own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_LOOKS, without=without)
-    return (
-        own
-        or missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without)
-        or missing_payloads(db, closest, most_bytes=DOCUMENT_BYTES, limit=_LOOKS, without=without)
-    )

@@ -18,7 +18,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
-from pknd.network.contents.small_contents import in_requests
+from pknd.network.contents.small_contents import in_requests, lacked_by_all
 from pknd.network.retention import Retention
 from pknd.social.circles.departures import write_sealed
 from pknd.social.circles.membership import writing_key
@@ -27,8 +27,8 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import missing_payloads
 from pknd.storage.store.contents.circle_contents import Content
+from pknd.storage.store.contents.missing import missing_contents, missing_rows
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.rows import parts
 
@@ -46,6 +46,7 @@ _STEP_SECONDS = 2.0
 """Least time for each kind of work before the next plan. Other members may have made copies by then."""
 _PATIENCE_SECONDS = 600.0
 _BATCH = 256
+_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class Retries:
@@ -107,14 +108,14 @@ class ContentMirror:
         self._pause = _PAUSE_SECONDS
         self._settings = config.config
         self._neighbours: WeakSet[Connection] = WeakSet()
-        self._wake = env.store.changes.wakeup(
-            Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
-        )
+        self._wake = env.store.changes.wakeup(*_TOPICS)
+        self._helper_wake = env.store.changes.wakeup(*_TOPICS, Topic.MISSING_CONTENTS)
 
     def hurry(self) -> None:
         """Try again soon the contents that no peer had, or that did not fit."""
         self._retries.hurry()
         self._wake.set()
+        self._helper_wake.set()
 
     async def alerts(self) -> list[Alert]:
         view, full = self._people.view, set(self._without_room.values())
@@ -125,7 +126,7 @@ class ContentMirror:
             has_work = self._config.config.helper or self._people.view.circles
             has_sources = self._network.connections or self._fetcher.from_mailbox
             wait = await self._turn() if has_work and has_sources else None
-            await self._wake.wait(wait)
+            await (self._helper_wake if self._config.config.helper else self._wake).wait(wait)
             await asyncio.sleep(self._pause)
 
     async def _turn(self) -> float:
@@ -176,13 +177,15 @@ class ContentMirror:
         config = self._config.config
         if not config.helper or not await self._room.has_room():
             return []
-        missing = partial(
-            missing_payloads,
-            authors=self._people.view.trusted,
-            most_bytes=config.disk_ceiling(self._env.home) // LARGEST_SHARE,
-            limit=_BATCH + len(self._retries),
+        trusted, most = self._people.view.trusted, config.disk_ceiling(self._env.home) // LARGEST_SHARE
+        missing = await self._env.store.read(
+            lambda db: [
+                lack.id
+                for lack in missing_contents(db, missing_rows(db))
+                if lack.author in trusted and lack.size <= most
+            ]
         )
-        return [cid for _, cid in await self._env.store.read(missing)]
+        return missing[: _BATCH + len(self._retries)]
 
     def _due(self, contents: Sequence[Content]) -> list[Content]:
         return [one for one in contents if not self._retries.wait(one.id)]
@@ -199,12 +202,17 @@ class ContentMirror:
             yield
 
     async def _fetch_texts(self, texts: Sequence[Content]) -> None:
-        came: set[int] = set()
+        done, peers = set[int](), list(self._network.connections.values())
         for part in parts([one for one in texts if one.size <= BACKGROUND_BYTES], _BATCH):
             if await self._room.has_room(sum(one.size for one in part)):
                 for request in in_requests(await self._env.store.read(partial(_records, contents=part))):
-                    came.update(await self._fetcher.fetch_small(request))
-        for one, _ in zip([one for one in texts if one.row not in came], self._step(), strict=False):
+                    done.update(await self._fetcher.fetch_small(request))
+                lacked = await lacked_by_all(peers, {text.payload for text in part if text.row not in done})
+                for text in (text for text in part if text.payload in lacked):
+                    self._retries.tried([text.id])
+                    self._without_room.pop(text.id, None)
+                    done.add(text.row)
+        for one, _ in zip([one for one in texts if one.row not in done], self._step(), strict=False):
             if await self._room.has_room(one.size):
                 self._without_room.pop(one.id, None)
                 await self._fetch(one.id)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Iterator, Sequence, Set
+from itertools import compress
 from typing import NamedTuple
 from weakref import WeakSet
 
@@ -45,6 +47,21 @@ def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
         total += size
     if part:
         yield part
+
+
+async def lacked_by_all(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
+    """Pick those of up to `MOST_HAVE` blocks that no peer offers. A silent peer is taken off the list."""
+    have = m.Have(tuple(cids))
+
+    async def offers(peer: Connection) -> Iterable[Cid]:
+        try:
+            reply = await peer.request(have, timeout_s=_PATIENCE_S)
+        except (ConnectionClosed, TimeoutError):
+            peers.remove(peer)
+            return ()
+        return compress(have.cids, reply.held) if isinstance(reply, m.Holds) else cids
+
+    return set(cids).difference(*await asyncio.gather(*map(offers, peers if cids else ())))
 
 
 class SmallContents:

@@ -44,7 +44,8 @@ def _ids_after(db: sqlite3.Connection, time: int) -> dict[AuthorId, list[Cid]]:
     rows = db.execute(
         "SELECT said.author, id FROM device_retraction AS said"
         " CROSS JOIN record ON record.rowid = said.record WHERE said.time > ?1 UNION ALL"
-        " SELECT device.author, id FROM device CROSS JOIN record ON id = device.record WHERE time > ?1",
+        " SELECT author, id FROM record WHERE kind = 'device' AND time > ?1"
+        " AND +id IN (SELECT record FROM device)",
         (time,),
     )
     found: dict[AuthorId, list[Cid]] = {}

@@ -46,7 +46,7 @@ from pknd.storage.store.records.retention import cut_records
 from pknd.storage.store.records.sums import held_of
 from pknd.storage.store.rows import select_in
 
-_PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant", DEPARTURE})
+_PEOPLE_KINDS = frozenset({"profile", "device", "grant", DEPARTURE})
 
 SEALED_FOR_OTHERS = "sealed for others"
 NO_ROOM = "beyond their author's share of the disk"

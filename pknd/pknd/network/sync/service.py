@@ -26,7 +26,7 @@ from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pknd.base import log
 from pknd.base.listeners import Listeners
-from pknd.base.tasks import Tasks
+from pknd.base.tasks import Tasks, note_failure
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
@@ -65,6 +65,8 @@ REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
 _LONGEST_SLEEP_S = 60.0
 """The clock may be set meanwhile, and the time that the machine named has then come earlier."""
+_BURST_GAP_S, _MOST_GAPS = 0.5, 10
+"""A burst of vouches ends with such a gap, or after the time of so many."""
 _MOST_KEEPING = 64
 """Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
 _MOST_OPENING = 4
@@ -91,6 +93,7 @@ class Sync:
         """Told of the records from a peer or a bundle, once they are on disk."""
         self._wake_at: int | None = None
         self._woken = Wakeup()
+        self._vouched = Wakeup()
         self._grants_due = False
         self._refresh_due = env.store.changes.wakeup(Topic.FLOORS)
         self._refreshing = asyncio.Lock()
@@ -115,6 +118,7 @@ class Sync:
         """Keep the machine's time; runs as long as the daemon."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._follow_changes())
+            tasks.create_task(self._follow_vouches())
             tasks.create_task(self._end_pauses())
             while True:
                 await self._sleep()
@@ -484,6 +488,17 @@ class Sync:
         if taken.people_changed:
             await self._people.refresh()
             await self.people_changed()
+        elif any(record.kind == "vouch" for record in taken.cited):
+            self._vouched.set()
+
+    async def _follow_vouches(self) -> None:
+        """Compute the trust graph once for a burst of vouches."""
+        while True:
+            await self._vouched.wait()
+            for _ in range(_MOST_GAPS):
+                if not await self._vouched.wait(0, gather=_BURST_GAP_S):
+                    break
+            await self._note_people(Taken(people_changed=True))
 
     def _note_removals(self, records: Sequence[Record]) -> None:
         robbed = {one.author for one in records if isinstance(one.body, DeviceRetraction)}
@@ -525,6 +540,7 @@ class Sync:
                 await self._refresh()
             except Exception as error:
                 log.failure("sync.refresh_failed", error)
+                note_failure("sync", error)
                 continue
             if grants:
                 self._do(self._node.grants_due(self._env.now()))

@@ -79,6 +79,10 @@ class People:
     async def refresh(self) -> None:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
         me, ceiling = self._env.keys.author, self._max_disk()
+
+        def read(db: sqlite3.Connection) -> PeopleView:
+            return read_view(db, me, max_disk=ceiling, now=self._env.now(), earlier=self.view)
+
         before = self.view.near
         grants: list[Record] = []
         if await self._env.store.read(lambda db: renewals_due(db, self._env)):
@@ -88,15 +92,11 @@ class People:
         ):
             grants += await self._env.store.write(lambda db: merge_circles(db, self._env))
         async with self._reading:
-            view = await self._env.store.read(
-                lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
-            )
+            view = await self._env.store.read(read)
             if await self._env.store.read(lambda db: free_names(db, view)):
                 now = self._env.now()
                 await self._env.store.write(lambda db: take_free_names(db, view, now=now))
-                view = await self._env.store.read(
-                    lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
-                )
+                view = await self._env.store.read(read)
             # First, so that no command finds the user an admin while the store would ignore their drop.
             if bool(view.circles) and await self._env.store.read(lambda db: bool(new_admins(db, view))):
                 with suppress(DiskFull):

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin, picked_since
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
-from pkn_protocol.trust.graph import distances, introducers, weights
+from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, member_names
@@ -25,7 +25,7 @@ from pknd.storage.store.settings import ASKS_TEAM
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles, noted_people
 from pknd.storage.store.social.circles import choices_of_circles
-from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
+from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
 _TELLING_MS = 30 * 24 * 3_600_000
@@ -75,6 +75,10 @@ class PeopleView:
     """For each person who was in some of these with the user, their names."""
     asked_teams: Mapping[str, bool] = field(default_factory=dict)
     """Whether the user's queries go to a team. A team is absent until the user has decided."""
+    claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
+    """The source of `names` and `vouches`, which the next view uses again."""
+    max_disk: int | None = None
+    """The bytes that `quotas` divide."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -230,13 +234,22 @@ class CurrentView(Protocol):
     def view(self) -> PeopleView: ...
 
 
-def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) -> PeopleView:
-    """Build a `PeopleView` from the store."""
+def read_view(
+    db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int, earlier: PeopleView | None = None
+) -> PeopleView:
+    """Build a `PeopleView` from the store. It keeps an `earlier` trust graph that still holds."""
     held = opinions(db)
     trusted = {author for author, opinion in held.items() if opinion.trust == Trust.TRUSTED}
     blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
-    given = vouches(db, now=now)
-    near = distances(me, trusted, blocked, given)
+    claims = read_claims(db, earlier.claims if earlier else {}, now=now)
+    given = {author: claimed.vouched for author, claimed in claims.items() if claimed.vouched}
+    same = None
+    if earlier and earlier.trusted == trusted and earlier.blocked == blocked and earlier.max_disk == max_disk:
+        counted = (author for author, distance in earlier.distances.items() if 0 < distance < HORIZON)
+        same = (
+            earlier if all(given.get(author) == earlier.vouches.get(author) for author in counted) else None
+        )
+    near = same.distances if same else distances(me, trusted, blocked, given)
     known = known_circles(db)
     due = _due(known)
     mine, offered = _circles(
@@ -246,13 +259,15 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
     return PeopleView(
         me=me,
         opinions=held,
-        names=claimed_names(db),
+        claims=claims,
+        max_disk=max_disk,
+        names={author: claimed.name for author, claimed in claims.items() if claimed.name is not None},
         distances=near,
         vouches=given,
-        quotas=author_quotas(me, trusted, blocked, given, max_disk=max_disk),
-        weights=weights(me, trusted, blocked, given),
+        quotas=same.quotas if same else author_quotas(me, trusted, blocked, given, max_disk=max_disk),
+        weights=same.weights if same else weights(me, trusted, blocked, given),
         doubted=all_doubted(db),
-        introducers=introducers(near, given),
+        introducers=same.introducers if same else introducers(near, given),
         circles=mine,
         offered=offered,
         teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),

@@ -24,6 +24,8 @@ class Topic(IntEnum):
     """A new version that the user wrote, on any device."""
     REMARKS = auto()
     """A new record that is no item, such as a comment or a retraction."""
+    CIRCLE_RECORDS = auto()
+    """A new record of any kind in a named circle."""
     STATES = auto()
     """The state of any item, such as its title or folder."""
     REMOVALS = auto()
@@ -77,14 +79,11 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
     Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {OWNER_SQL}" for act in _TAKES_EFFECT),
     Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
+    Topic.CIRCLE_RECORDS: tuple(f"{act} WHEN instr(new.audience, '/')" for act in _TAKES_EFFECT),
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
     Topic.ERASURES: ("DELETE ON record WHEN old.item NOT NULL", "INSERT ON erasure WHEN new.cid = x''"),
-    Topic.MISSING_CONTENTS: (
-        "INSERT ON payload WHEN NOT new.complete",
-        "UPDATE OF complete ON payload WHEN NOT new.complete",
-        "UPDATE OF understood ON record",
-    ),
+    Topic.MISSING_CONTENTS: ("INSERT ON missed",),
     Topic.FLOORS: ("INSERT ON floor", "DELETE ON floor"),
     Topic.ARRIVALS: ("INSERT ON arrival",),
     Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
@@ -129,6 +128,13 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     ),
 }
 """The writes that change each topic. Their marks are part of the transaction, so a rollback undoes them."""
+_MISSED = (
+    "INSERT ON payload WHEN NOT new.complete",
+    "UPDATE OF complete ON payload WHEN NOT new.complete",
+    "UPDATE OF head, shown ON record WHEN new.head AND new.shown AND NOT (old.head AND old.shown)"
+    " AND (SELECT NOT complete FROM payload WHERE record = new.rowid)",
+)
+"""The writes after which a row's content may have to be fetched. A payload has its record's row."""
 FORGET_AGAIN_SECONDS = 60.0
 """Work that read words just before their erasure may cache them just after it."""
 
@@ -142,6 +148,14 @@ class Changes:
         self._counts: Counter[Topic] = Counter()
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
         self._forgetting: asyncio.TimerHandle | None = None
+        self.missed: deque[int] = deque()
+        """The rows behind `Topic.MISSING_CONTENTS`, until the fetcher takes them."""
+        connection.execute("CREATE TEMP TABLE missed (record INTEGER)")
+        for number, write in enumerate(_MISSED):
+            connection.execute(
+                f"CREATE TEMP TRIGGER missed_{number} AFTER {write}"  # noqa: S608
+                " BEGIN INSERT INTO missed VALUES (new.rowid); END"
+            )
         connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
         for topic, writes in _TRIGGERS.items():
             connection.execute("INSERT INTO topic VALUES (?, 0)", (topic,))
@@ -189,6 +203,9 @@ class Changes:
 
     def collect(self, *, is_commit: bool) -> None:
         """Take the marks of the writes that have just ended."""
+        self.missed.extend(
+            [row for (row,) in self._connection.execute("DELETE FROM missed RETURNING record")]
+        )
         rows = self._connection.execute("UPDATE topic SET is_changed = 0 WHERE is_changed RETURNING number")
         self._committed.extend([Topic(number) for (number,) in rows] + [Topic.COMMITS] * is_commit)
 

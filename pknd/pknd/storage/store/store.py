@@ -18,10 +18,11 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - for programs that have no environment
 )
+from pknd.base.tasks import note_failure
 from pknd.base.threads import release_free_memory
 from pknd.storage.store.changes import Changes, Topic
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.engine.backups import backup_is_due, remove_unfinished_backups
+from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, backup_is_due, remove_unfinished_backups
 from pknd.storage.store.engine.database import (
     ALWAYS_CHECKED_BYTES,
     DATABASE_NAME,
@@ -60,7 +61,12 @@ class Store:
     """A home's database and block files. Use `open` and `close`."""
 
     def __init__(
-        self, home: Path, connection: sqlite3.Connection, checked_bytes: int, now: Callable[[], int]
+        self,
+        home: Path,
+        connection: sqlite3.Connection,
+        checked_bytes: int,
+        now: Callable[[], int],
+        monotonic: Callable[[], float],
     ) -> None:
         self._now = now
         self.home = home
@@ -80,6 +86,7 @@ class Store:
             self._pages,
             self._soundness,
             self._maintenance,
+            monotonic,
         )
         self.rows = RowFeed(connection)
         self.changes = Changes(connection)
@@ -88,6 +95,7 @@ class Store:
         self._checked_bytes = checked_bytes
         self._looked: Future[None] | None = None
         self._closed = False
+        self._swept = -BACKUP_INTERVAL_MS
         self._release_at = _MANY_CHANGES
         self._writer = GroupWriter(
             connection,
@@ -101,7 +109,12 @@ class Store:
 
     @classmethod
     def open(
-        cls, home: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
+        cls,
+        home: Path,
+        *,
+        checked_bytes: int = ALWAYS_CHECKED_BYTES,
+        now: Callable[[], int] = machine.now,
+        monotonic: Callable[[], float] = machine.monotonic,
     ) -> Store:
         """Open or create a home's store. This blocks, so call it before the loop has work.
 
@@ -111,7 +124,7 @@ class Store:
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
         connection = open_database(home / DATABASE_NAME, checked_bytes=checked_bytes, now=now)
         try:
-            return cls(home, connection, checked_bytes, now)
+            return cls(home, connection, checked_bytes, now, monotonic)
         except BaseException as error:
             connection.close()
             if isinstance(error, sqlite3.Error | OSError):
@@ -170,7 +183,7 @@ class Store:
         """Erase retracted data from all files of the home, and tell whether that finished.
 
         Without this call, erasure starts within a second of quiet. A large database or another reader delays
-        it.
+        it. Other people's deletions wait for their turn in any case.
         """
         # The library needs a moment to pick the user's own words from an erased item.
         await self.changes.until(
@@ -195,14 +208,17 @@ class Store:
         return await asyncio.wrap_future(self._maintenance.back_up())
 
     async def maintain(self, *, now: int) -> None:
-        """Make the daily backup and retry erasure.
+        """Retry erasure. Once a day, delete stray files and make a backup.
 
         The daemon calls this every few minutes, with `now` in ms. Failures are logged and retried by the next
         call.
         """
 
         def tidy(_: sqlite3.Connection) -> None:
-            self._eraser.remove_stray_files()
+            # This lists all block files.
+            if abs(now - self._swept) >= BACKUP_INTERVAL_MS:
+                self._eraser.remove_stray_files()
+                self._swept = now
             self._eraser.retry()
 
         try:
@@ -212,6 +228,7 @@ class Store:
                 await self.back_up()
         except Exception as error:
             log.event("store.maintenance_failed", LogLevel.WARNING, error=str(error))
+            note_failure("daily copy", error)
 
     async def close(self) -> None:
         """Finish all accepted writes, then close."""
@@ -250,6 +267,7 @@ class Store:
                 return TIDY_SECONDS
             self._back_up_growth()
             self._release_memory()
+            return self._eraser.due_in
         except (sqlite3.Error, OSError) as error:
             # The postings stay searchable, and the next write triggers a retry.
             told = self._soundness.translated(error)

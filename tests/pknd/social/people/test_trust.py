@@ -9,9 +9,9 @@ import pytest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.storage.store.social.people import vouches
 from tests.support.inside import Inside
 from tests.support.people import Person
+from tests.support.vouches import vouches
 
 
 async def test_whom_one_does_not_trust_is_not_untrusted(tmp_path: Path) -> None:

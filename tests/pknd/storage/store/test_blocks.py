@@ -19,7 +19,6 @@ from pknd.storage.store.contents.blocks import (
     get_block,
     has_block,
     is_complete,
-    missing_payloads,
     put_block,
     put_files,
     put_own_file,
@@ -28,6 +27,7 @@ from pknd.storage.store.contents.blocks import (
     use_blocks,
 )
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.missing import missing_contents, missing_rows, missing_rows_of
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.ingest import ingest
@@ -167,7 +167,7 @@ def test_who_may_see_one_of_its_items_may_have_a_block(
     assert scopes_using(db, raw_cid(b"another")) == set()
 
 
-def test_missing_contents_are_named_newest_first_and_only_small_ones_of_those_asked_for(
+def test_missing_contents_are_named_short_and_new_ones_first(
     db: sqlite3.Connection, anna: Person, bruno: Person
 ) -> None:
     for person in (anna, bruno):
@@ -178,11 +178,9 @@ def test_missing_contents_are_named_newest_first_and_only_small_ones_of_those_as
         record = person.note(f"N{number}", time=NOW + number, payload=payload)
         held[number] = ingest(db, record, now=NOW).rowid, record.id
     set_complete(db, held[3][0])
-    wanted = missing_payloads(db, {anna.author}, most_bytes=50, limit=10)
-    assert wanted == [held[4], held[0]]
-    assert missing_payloads(db, {anna.author}, most_bytes=50, limit=1) == [held[4]]
-    # What was tried does not stand before what was not.
-    assert missing_payloads(db, {anna.author}, most_bytes=50, limit=1, without={held[4][1]}) == [held[0]]
+    wanted = missing_contents(db, missing_rows(db), short_bytes=50)
+    assert [content[:2] for content in wanted] == [held[4], held[1], held[0], held[2]]
+    assert missing_rows_of(db, [bruno.author]) == [held[1][0]]
 
 
 def own_file(path: Path, key: bytes | None) -> tuple[OwnFile, list[bytes]]:

@@ -19,6 +19,7 @@ from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.store import Store
 from tests.support.disk import files_with
 from tests.support.empty_store import new_store
@@ -40,6 +41,7 @@ def telling(person: Person, word: str, number: int) -> Record:
 
 def fill(db: sqlite3.Connection, store: Store, person: Person, words: list[str]) -> list[Record]:
     person.join(db)
+    OWNER.put(db, person.author)
     records = []
     for number, word in enumerate(words):
         record = telling(person, word, number)

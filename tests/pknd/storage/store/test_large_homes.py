@@ -8,11 +8,12 @@ from collections.abc import Callable
 import pytest
 
 from pknd.finding.search.matching.local import admitted
-from pknd.storage.store.contents.blocks import missing_payloads
+from pknd.storage.store.contents.missing import missing_rows
+from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.lookup import Filter, counts, current, listed, of_kind
-from pknd.storage.store.records.retention import usage
+from pknd.storage.store.records.retention import strangers, usage
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -25,7 +26,8 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
         "profile": lambda: current(db, anna.author, "profile"),
         "grants": lambda: list(of_kind(db, "grant", anna.author)),
         "list": lambda: listed(db, Filter(now=NOW), limit=20),
-        "missing": lambda: missing_payloads(db, {anna.author}, most_bytes=100, limit=10),
+        "missing": lambda: missing_rows(db),
+        "strangers": lambda: strangers(db, {anna.author}, {}),
         "room": lambda: usage(db, anna.author),
         "counts": lambda: counts(db),
         "news": lambda: count_unseen(db, now=NOW),
@@ -40,3 +42,18 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
             read()
             taken[name].append(len(steps))
     assert {name for name, (few, many) in taken.items() if many > few + 100} == set()
+
+
+def test_a_few_changed_documents_leave_the_runs_of_the_index_alone(
+    db: sqlite3.Connection, anna: Person
+) -> None:
+    anna.join(db)
+    added = ingest_many(db, [Arrival(anna.note(f"N{n}", time=NOW - n)) for n in range(250)], now=NOW)
+    statements, postings = list[str](), recent.all_of(db)[0]
+    db.set_trace_callback(statements.append)
+    index.change_documents(db, [], [(int(postings.docs[0]), int(postings.stems[0]))], whole=[])
+    for outcome, purges in zip(added, (0, 0, 1), strict=False):
+        index.remove_document(db, outcome.rowid)
+        while not index.is_tidy(db):
+            index.tidy_some(db)
+        assert sum("FROM posting WHERE" in statement for statement in statements) == purges

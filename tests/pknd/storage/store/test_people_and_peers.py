@@ -13,8 +13,9 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.settings import WEB_PORT
 from pknd.storage.store.social import peers
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of, epochs_of
-from pknd.storage.store.social.people import claimed_names, holder_of_petname, set_opinion, vouches
+from pknd.storage.store.social.people import claimed_names, holder_of_petname, set_opinion
 from tests.support.people import NOW, Person
+from tests.support.vouches import vouches
 
 
 def test_only_its_author_replaces_a_vouch_or_a_profile(

@@ -27,9 +27,10 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
-from pknd.storage.store.social.people import claimed_names, devices_of, vouches
+from pknd.storage.store.social.people import claimed_names, devices_of
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples
+from tests.support.vouches import vouches
 
 LAPTOP, DESK, BRUNO, CHIARA = Person("Anna"), Person("Anna"), Person("Bruno"), Person("Chiara")
 DESK.device = Person("Desk").device

@@ -9,8 +9,7 @@ import json
 import os
 import sqlite3
 import stat
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from itertools import islice
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,7 +28,7 @@ from pknd.storage.store.contents.originals import (
     own_file_row,
 )
 from pknd.storage.store.contents.own_pieces import Piece, length_of, packed, read_content, unpacked
-from pknd.storage.store.records.lookup import ITS_COPY, SHARES, VISIBLE
+from pknd.storage.store.records.lookup import ITS_COPY, SHARES
 from pknd.storage.store.rows import insert_rows, select_found
 
 IN_ROW_BYTES = 64 * 1024
@@ -329,26 +328,3 @@ def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Ci
         (json.dumps(rows),),
     )
     return rows
-
-
-def missing_payloads(
-    db: sqlite3.Connection,
-    authors: Collection[bytes],
-    *,
-    most_bytes: int,
-    limit: int,
-    without: Collection[Cid] = (),
-) -> list[tuple[int, Cid]]:
-    """List (row, id) of the authors' visible items with missing content, newest first.
-
-    Skip ids in `without`, and plaintexts above `most_bytes`.
-    """
-    found = db.execute(
-        "SELECT record.rowid, record.author, record.id"  # noqa: S608
-        # CROSS fixes the join order, since few of the many records miss their content.
-        " FROM payload CROSS JOIN record ON record.rowid = payload.record"
-        f" WHERE NOT payload.complete AND payload.size <= ? AND {VISIBLE} ORDER BY record.time DESC",
-        (most_bytes,),
-    )
-    wanted = ((row, Cid(cid)) for row, author, cid in found if author in authors and cid not in without)
-    return list(islice(wanted, limit))

@@ -16,7 +16,7 @@ from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
 from pknd.storage.store.records.late_versions import IS_LATE
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
 
 Copies: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
 """The devices that have a file, each with the time at which it said so."""
@@ -35,8 +35,11 @@ class Content(NamedTuple):
     is_here: bool
 
 
-_FROM_RECORDS = "record CROSS JOIN payload ON payload.record = record.rowid"
-_FROM_PAYLOADS = "payload CROSS JOIN record ON record.rowid = payload.record"
+_FROM_RECORDS = "record INDEXED BY record_in_circle CROSS JOIN payload ON payload.record = record.rowid"
+_FROM_PAYLOADS = (
+    "payload CROSS JOIN record INDEXED BY record_in_circle"
+    f" ON kind IN ({ITEM_KIND_LIST}) AND record.rowid = payload.record"
+)
 
 
 def files_in(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
@@ -71,7 +74,7 @@ def _contents(
 ) -> list[Content]:
     found = db.execute(
         "SELECT record.rowid, id, author, audience, head, cid, size, complete,"  # noqa: S608
-        f" CASE kind WHEN 'file' THEN block END FROM {rows}"
+        f" CASE kind WHEN 'file' THEN block END FROM {rows} AND instr(audience, '/')"
         f" AND audience IN ({','.join('?' * len(circles))}) AND (+shown OR {IS_LATE})",
         (*values, *circles),
     )

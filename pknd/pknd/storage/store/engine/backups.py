@@ -18,6 +18,7 @@ from urllib.parse import quote
 
 from pkn_system import system
 from pknd.storage.store.engine.soundness import problem_of
+from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
 from pknd.storage.store.pause import COPY, Rollback, note_rollback
 
@@ -112,6 +113,7 @@ def make_backup(
             if problem is None:
                 # A user may restore the copy by hand.
                 note_rollback(copy, Rollback(COPY, as_of=now))
+                erase_from_copy(temporary)
             system.sync_path(temporary)
         go_on()
         if problem is not None:

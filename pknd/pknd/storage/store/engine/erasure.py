@@ -9,7 +9,7 @@ truncates the log and replaces the backups, in small steps between writes. Pendi
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from pathlib import Path
 
@@ -22,20 +22,14 @@ from pknd.storage.store.engine.maintenance import Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
 from pknd.storage.store.engine.soundness import Soundness
+from pknd.storage.store.engine.traces import BACKUPS, PAGES, STRAYS, UNDER_WAY, WAITING
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.index.index import tidy_now
 
 IN_FILE = 1
 """The `place` of a block that is stored as a file (SPEC, On disk)."""
-PAGES = b""
-"""Pseudo-CID for deleted data in unused page space."""
-STRAYS = b"\x00"
-"""Pseudo-CID for partial blocks and files without a row."""
-BACKUPS = b"\x01"
-"""Pseudo-CID for deleted data that only the backups still hold."""
-UNDER_WAY = b"\x02"
-"""Pseudo-CID that replaces PAGES during a pass. A retraction meanwhile notes PAGES again and gets another
-pass."""
+_REST_FACTOR, _MOST_REST_SECONDS = 100, 3600.0
+"""Passes for other people's deletions begin so many of their durations apart, but within an hour."""
 IDLE_SECONDS = 0.5
 """Idle time before erasing, so that a series of retractions shares one pass."""
 _PAUSE_SECONDS = 0.02
@@ -47,10 +41,15 @@ _FREE_PAGES = 1024
 """Pages returned to the system per step."""
 
 
-def erasure_needed(db: sqlite3.Connection) -> None:
-    """Schedule erasure, within the transaction that deletes retracted data."""
+def erasure_needed(db: sqlite3.Connection, *, may_wait: bool = False) -> None:
+    """Schedule erasure, within the transaction that deletes retracted data.
+
+    Other people's deletions `may_wait` for a shared pass, unless they are a team's erasures.
+    """
     # REPLACE announces `Topic.ERASURES` also while an earlier erasure is pending.
-    db.executemany("REPLACE INTO erasure (cid) VALUES (?)", [(PAGES,), (STRAYS,)])
+    db.executemany(
+        "REPLACE INTO erasure (cid) VALUES (?)", [(WAITING,)] if may_wait else [(PAGES,), (STRAYS,)]
+    )
 
 
 def file_unneeded(db: sqlite3.Connection, cid: bytes) -> None:
@@ -76,7 +75,12 @@ class Eraser:
         pages: PageFile,
         soundness: Soundness,
         maintenance: Maintenance,
+        monotonic: Callable[[], float],
     ) -> None:
+        self._monotonic = monotonic
+        self._rest_until = monotonic()
+        self._turn_began: float | None = None
+        """The start of the pass in progress, if other people's deletions have caused it."""
         self._connection = connection
         self._path = path
         self._files = files
@@ -94,7 +98,14 @@ class Eraser:
     @property
     def is_due(self) -> bool:
         """Whether a step can run now."""
-        return not self._put_off and self._soundness.damage is None and bool(self._noted())
+        return self.due_in == 0
+
+    @property
+    def due_in(self) -> float | None:
+        """The seconds until a step can run, or None if the work is finished or postponed."""
+        if self._put_off or self._soundness.damage is not None or not (noted := self._noted()):
+            return None
+        return max(0, self._rest_until - self._monotonic()) if noted == {WAITING} else 0
 
     @property
     def is_done(self) -> bool:
@@ -133,7 +144,14 @@ class Eraser:
         return {bytes(cid) for (cid,) in self._connection.execute("SELECT cid FROM erasure")}
 
     def _step(self, noted: set[bytes]) -> float | None:
-        files = noted - {PAGES, STRAYS, BACKUPS, UNDER_WAY}
+        if WAITING in noted and PAGES not in noted and (now := self._monotonic()) >= self._rest_until:
+            self._change(done=[WAITING], then=[PAGES, STRAYS])
+            self._turn_began, self._rest_until = now, now + _MOST_REST_SECONDS
+            return 0
+        if {WAITING, PAGES} <= noted:
+            self._change(done=[WAITING], then=[STRAYS])
+            return 0
+        files = noted - {PAGES, STRAYS, BACKUPS, UNDER_WAY, WAITING}
         if STRAYS in noted or files:
             if STRAYS in noted:
                 self._files.partials.remove_all()
@@ -148,18 +166,18 @@ class Eraser:
             return self._erase_pages(self._next)
         return self._renew_backups()
 
-    def _change(self, *, done: Iterable[bytes], then: bytes | None = None) -> None:
+    def _change(self, *, done: Iterable[bytes], then: Iterable[bytes] = ()) -> None:
         with self._connection:
             self._connection.execute("BEGIN IMMEDIATE")
             self._connection.executemany("DELETE FROM erasure WHERE cid = ?", [(cid,) for cid in done])
-            if then is not None:
-                file_unneeded(self._connection, then)
+            for cid in then:
+                file_unneeded(self._connection, cid)
 
     def _begin(self) -> None:
         with self._connection:
             self._connection.execute("BEGIN IMMEDIATE")
             tidy_now(self._connection)
-        self._change(done=[PAGES], then=UNDER_WAY)
+        self._change(done=[PAGES], then=[UNDER_WAY])
         self._next = 0
         self._page_count = self._pragma("page_count")
 
@@ -188,7 +206,7 @@ class Eraser:
         self._next, self._tries = None, 0
         # A backup in progress may predate the erasure.
         self._backup = None
-        self._change(done=[UNDER_WAY], then=BACKUPS)
+        self._change(done=[UNDER_WAY], then=[BACKUPS])
         return 0
 
     def _renew_backups(self) -> float | None:
@@ -204,6 +222,9 @@ class Eraser:
             raise
         self.problem = None
         self._change(done=[BACKUPS])
+        if (began := self._turn_began) is not None:
+            self._rest_until = min(self._rest_until, began + _REST_FACTOR * (self._monotonic() - began))
+            self._turn_began = None
         return 0
 
     def _wait_for_reader(self) -> float | None:

@@ -22,7 +22,7 @@ from pknd.storage.store.index.postings import (
     keys_of,
     words_of,
 )
-from pknd.storage.store.index.runs import write_run
+from pknd.storage.store.index.runs import are_named, write_run
 
 MOST_ROWS = 8
 """This many small rows are merged, since a query searches each row for each stem."""
@@ -73,20 +73,21 @@ def drop_documents(db: sqlite3.Connection, docs: set[int]) -> None:
     _keep(db, lambda postings: ~are_among(postings.docs, gone))
 
 
-def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
-    """Delete the postings named by parallel arrays."""
+def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> int:
+    """Delete the postings named by parallel arrays, and count those that were here."""
     gone = keys_of(stems, docs)
-    _keep(db, lambda postings: ~are_among(keys_of(postings.stems, postings.docs), gone))
+    return _keep(db, lambda postings: ~are_named(postings, gone, docs))
 
 
-def _keep(db: sqlite3.Connection, chosen: Callable[[Postings], NDArray[np.bool_]]) -> None:
+def _keep(db: sqlite3.Connection, chosen: Callable[[Postings], NDArray[np.bool_]]) -> int:
+    dropped = 0
     for rowid, postings in list(_rows(db)):
         kept = chosen(postings)
-        if kept.all():
-            continue
-        db.execute("DELETE FROM recent_posting WHERE rowid = ?", (rowid,))
-        if kept.any():
+        if not kept.all():
+            db.execute("DELETE FROM recent_posting WHERE rowid = ?", (rowid,))
             _insert(db, postings.where(kept))
+            dropped += int((~kept).sum())
+    return dropped
 
 
 def _rows(db: sqlite3.Connection) -> Iterator[tuple[int, Postings]]:

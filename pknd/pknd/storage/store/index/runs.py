@@ -157,11 +157,16 @@ def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
         at = int(np.searchsorted(ordered, chunk.first))
         if at < len(ordered) and ordered[at] <= chunk.last:
             postings = _read(db, chunk)
-            # The documents of a batch lie close together, so few postings need the look-up.
-            owners = postings.docs
-            named = (owners >= docs.min()) & (owners <= docs.max())
-            named[named.copy()] = are_among(keys_of(postings.stems[named], owners[named]), gone)
-            _keep(db, chunk, postings, ~named)
+            _keep(db, chunk, postings, ~are_named(postings, gone, docs))
+
+
+def are_named(postings: Postings, keys: NDArray[np.uint64], docs: Words) -> NDArray[np.bool_]:
+    """Mark the postings with one of some `keys_of` these documents."""
+    # The documents of a batch lie close together, so few postings need the look-up.
+    owners = postings.docs
+    named: NDArray[np.bool_] = (owners >= docs.min()) & (owners <= docs.max())
+    named[named.copy()] = are_among(keys_of(postings.stems[named], owners[named]), keys)
+    return named
 
 
 def _keep(db: sqlite3.Connection, chunk: _Chunk, postings: Postings, kept: NDArray[np.bool_]) -> None:

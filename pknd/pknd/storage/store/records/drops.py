@@ -75,7 +75,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     rows += _orphaned_parts(db, drop, gone)
     removal = remove_records(db, rows)
     if rows:
-        erasure_needed(db)
+        erasure_needed(db, may_wait=not is_own and name_in(drop.audience or "") is None)
     if not gone:
         refresh_item(db, item)
     return removal

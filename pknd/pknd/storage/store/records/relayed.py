@@ -68,7 +68,8 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
     """List trusted people's unrelayed remarks for `me` on the user's sealed items."""
     # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
-        "SELECT remark.block, item.item, item.audience FROM record AS remark"  # noqa: S608
+        "SELECT remark.block, item.item, item.audience"  # noqa: S608
+        " FROM record AS remark INDEXED BY record_sealed_remark"
         # The own record that has dropped a first version stands in for it.
         " CROSS JOIN record AS item ON item.id = coalesce("
         f"(SELECT record.id FROM {DROPS} AND old = remark.item AND record.author = :me), remark.item)"

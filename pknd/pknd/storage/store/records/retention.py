@@ -74,11 +74,13 @@ def strangers(
 
     A relayed remark counts for its relayer, not its author.
     """
-    rows = db.execute(
+    query = (
         "SELECT author, max(received), sum(length(block)),"
         " coalesce((SELECT max(last_seen) FROM peer WHERE peer.author = record.author), 0)"
-        " FROM record WHERE wire GROUP BY author"
+        " FROM record WHERE wire AND author = ? GROUP BY author"
     )
+    others = [author for (author,) in db.execute("SELECT author FROM author_total") if author not in known]
+    rows = (row for author in others for row in db.execute(query, (author,)))
     held = {author: (max(received, met), size) for author, received, size, met in rows}
     confirmed = dict(db.execute("SELECT author, max(confirmed) FROM supplied WHERE opened GROUP BY author"))
     found = [

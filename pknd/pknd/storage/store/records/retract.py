@@ -174,11 +174,13 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
         "INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)",
         [(cid, by) for _, cid, _ in rows],
     )
+    # A team's page and its files can be erased by their owner's retraction.
+    is_teams = any(kind in ("page", "file") for _, _, kind in rows) and state_of(db, item).circle is not None
     removal = remove_records(db, [rowid for rowid, _, _ in rows])
     if owner:
         forget_sources(db, item)
         forget_copy(db, item)
     if any(kind != RECOVERY for _, _, kind in rows):
         # Recovery records are retracted because newer ones replace them, and hold no text.
-        erasure_needed(db)
+        erasure_needed(db, may_wait=not is_teams and OWNER.get(db) != author)
     return removal

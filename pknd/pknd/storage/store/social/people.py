@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import sqlite3
+from collections.abc import Mapping
 
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
@@ -78,9 +81,36 @@ def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
     return None if row is None else AuthorId(row[0])
 
 
-def vouches(db: sqlite3.Connection, *, now: int) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Map vouchers to their vouchees at `now` (ms since 1970)."""
-    return standing_vouches((held.record for held in of_kind(db, "vouch")), now=now)
+@value_class
+class Claims:
+    """An author's name and vouches. They hold under this `stamp`, from `since` to before `until` (ms)."""
+
+    stamp: bytes
+    since: float
+    until: float
+    name: str | None
+    vouched: frozenset[AuthorId]
+
+
+def read_claims(
+    db: sqlite3.Connection, earlier: Mapping[AuthorId, Claims], *, now: int
+) -> dict[AuthorId, Claims]:
+    """Read all authors' claims at `now` (ms since 1970). It keeps the `earlier` ones that still hold."""
+    found = {}
+    for author, stamp in db.execute("SELECT author, stamp FROM claim_stamp"):
+        claims = earlier.get(author)
+        if claims is None or claims.stamp != stamp or not claims.since <= now < claims.until:
+            given = [held.record for held in of_kind(db, "vouch", author)]
+            turns = [turn for vouch in given for turn in (vouch.time - MOST_AHEAD_MS, vouch.expires or 0)]
+            claims = Claims(
+                stamp,
+                max((turn for turn in turns if turn <= now), default=-math.inf),
+                min((turn for turn in turns if turn > now), default=math.inf),
+                claimed_names(db, author).get(author),
+                standing_vouches(given, now=now).get(author, frozenset()),
+            )
+        found[author] = claims
+    return found
 
 
 def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) -> Cid | None:
@@ -92,9 +122,9 @@ def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) ->
     return found
 
 
-def claimed_names(db: sqlite3.Connection) -> dict[AuthorId, str]:
-    """Return the name in each author's latest unreplaced profile."""
-    profiles = [held.record for held in of_kind(db, "profile") if held.record.understood]
+def claimed_names(db: sqlite3.Connection, author: AuthorId | None = None) -> dict[AuthorId, str]:
+    """Return the name in each author's latest unreplaced profile, or only in that of `author`."""
+    profiles = [held.record for held in of_kind(db, "profile", author) if held.record.understood]
     replaced = {(record.author, old) for record in profiles for old in record.replaces}
     return {
         record.author: record.body.name

@@ -1,0 +1,49 @@
+"""The visible items whose content is not here."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pknd.storage.store.records.lookup import VISIBLE
+from pknd.storage.store.settings import OWNER_SQL
+
+
+class MissingContent(NamedTuple):
+    """`id` is the record's, and `cid` that of the payload's first block. `is_begun`: some block is here."""
+
+    row: int
+    id: Cid
+    author: AuthorId
+    signer: DeviceId
+    cid: Cid
+    size: int
+    is_begun: bool
+
+
+def missing_contents(
+    db: sqlite3.Connection, rows: Collection[int], *, short_bytes: int = 0
+) -> Iterator[MissingContent]:
+    """Describe some rows. Own ones come first, then short ones, and the newest of each."""
+    found = db.execute(
+        "SELECT record.rowid, record.id, author, signer, cid, size,"  # noqa: S608
+        " EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid)"
+        " FROM json_each(:rows) CROSS JOIN payload ON payload.record = value"
+        f" CROSS JOIN record ON record.rowid = value WHERE NOT complete AND {VISIBLE}"
+        f" ORDER BY author IS NOT {OWNER_SQL}, size > :short, time DESC",
+        {"rows": json.dumps(sorted(rows)), "short": short_bytes},
+    )
+    return map(MissingContent._make, found)
+
+
+def missing_rows(db: sqlite3.Connection) -> list[int]:
+    """List the rows of all versions without content, from an index alone."""
+    return [row for (row,) in db.execute("SELECT record FROM payload WHERE NOT complete")]
+
+
+def missing_rows_of(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> list[int]:
+    query = "SELECT record FROM record CROSS JOIN payload ON record = record.rowid WHERE NOT complete"
+    return [row for author in authors for (row,) in db.execute(f"{query} AND author = ?", (author,))]

@@ -1,0 +1,43 @@
+"""The kinds of traces in table `erasure`, and their erasure from a copy of the database."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+from pknd.storage.store.engine.page_file import PageFile
+
+PAGES = b""
+"""Pseudo-CID for deleted data in unused page space."""
+STRAYS = b"\x00"
+"""Pseudo-CID for partial blocks and files without a row."""
+BACKUPS = b"\x01"
+"""Pseudo-CID for deleted data that only the backups still hold."""
+UNDER_WAY = b"\x02"
+"""Pseudo-CID that replaces PAGES during a pass. A retraction meanwhile notes PAGES again and gets another
+pass."""
+WAITING = b"\x03"
+"""Pseudo-CID for other people's deletions. It becomes PAGES and STRAYS when their turn comes."""
+_OLDEST_SCHEMA = 59
+"""Earlier databases may have another index. They are copied only before an upgrade, which a pass follows."""
+
+
+def erase_from_copy(path: Path) -> None:
+    """Erase the traces that a sound copy has taken over. No connection to it may write afterwards."""
+    with closing(sqlite3.connect(path)) as db, db:
+        if db.execute("PRAGMA user_version").fetchone()[0] < _OLDEST_SCHEMA:
+            return
+        if not db.execute(
+            "SELECT 1 FROM erasure WHERE cid IN (?, ?, ?)", (PAGES, UNDER_WAY, WAITING)
+        ).fetchall():
+            return
+        # Most backups do not need the code of search.
+        from pknd.storage.store.index.index import tidy_now
+
+        db.executescript("PRAGMA secure_delete = ON; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")
+        tidy_now(db)
+    with closing(PageFile(path)) as pages:
+        begin = 0
+        while begin < pages.size:
+            begin = pages.erase_unused(begin)
