@@ -88,7 +88,7 @@ def _print_all(app: App, known: Peers) -> None:
         flexible=1,
         spare=(7, 5, 6, 2),
     )
-    if known.reach is not None and not known.alerts:
+    if known.reach is not None and not (known.alerts or known.unreached):
         advice = f"; {known.reach.advice}" if known.reach.advice else ""
         app.advise(harmless(f"From the internet: {known.reach.summary}{advice}"))
 

@@ -27,7 +27,7 @@ ALLOW_NETWORK = (
 )
 ADVICE = {
     NoticeCode.UNKNOWN_HOST: "check its spelling, and that this computer is online",
-    NoticeCode.PORT_CLOSED: "start pkn there, or check the port",
+    NoticeCode.PORT_CLOSED: "start pkn there, or check the port and its firewall",
     NoticeCode.NO_ANSWER: "check that the computer is on, and that its firewall allows this port",
     NoticeCode.NO_ROUTE: "check that the computer is on and in this network, and its firewall",
     NoticeCode.NO_NETWORK: "connect this computer to that network or VPN",
