@@ -10,7 +10,6 @@ import itertools
 import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
-from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
@@ -87,7 +86,7 @@ class Sync:
         self._epochs: dict[bytes, Epoch] = {}
         self._floors: Mapping[AuthorId, Floor] = {}
         self._numbers = itertools.count(1)
-        self._by_connection: WeakKeyDictionary[Connection, SyncPeer] = WeakKeyDictionary()
+        self._by_connection: dict[Connection, SyncPeer] = {}
         self._served: dict[int, SyncPeer] = {}
         self.received = Listeners[[Taken, Connection | None]]()
         """Told of the records from a peer or a bundle, once they are on disk."""
@@ -332,6 +331,8 @@ class Sync:
         """A connection, known from when it is first heard of."""
         peer = self._by_connection.get(connection)
         if peer is None:
+            # Weak keys would never go, since each value holds its connection.
+            self._by_connection = {key: kept for key, kept in self._by_connection.items() if not key.closed}
             peer = self._by_connection[connection] = SyncPeer(next(self._numbers), connection)
         return peer
 
