@@ -26,6 +26,7 @@ COMMANDS: dict[str, Entry] = {
         "Your daemon",
         ("up", "Start your daemon in the background."),
         ("down", "Stop your daemon."),
+        ("restart", "Stop your daemon, and start it again."),
         ("status", "Show the state of your daemon and what it stores."),
         ("id", "Show your name, id and fingerprint."),
         ("web", "Open pkn in the browser."),
@@ -40,10 +41,13 @@ COMMANDS: dict[str, Entry] = {
         ("follow", "Import a folder, and publish its later changes."),
         ("unfollow", "Stop following a folder."),
         ("ask", "Ask the people around you a question."),
-        ("edit", "Edit an item, a comment or a folder."),
+        ("edit", "Edit the text, title or tags of an item, or a comment."),
+        ("move", "Move an item or folder, or change who can read it."),
         ("merge", "Merge the current versions of an item."),
         ("cut", "Publish a part of an item as an item of your own."),
-        ("retract", "Retract, trash or erase items and comments."),
+        ("retract", "Delete your own items and comments."),
+        ("trash", "Put a team's items into the trash, or restore them."),
+        ("erase", "Erase a team's items, versions or words for good."),
     ),
     **_table(
         "Discuss",
@@ -52,6 +56,7 @@ COMMANDS: dict[str, Entry] = {
         ("rate", "Rate an item from 1 to 5."),
         ("tag", "Tag an item, yours or another person's."),
         ("share", "Share a public item with your readers."),
+        ("signoff", "Ask a team to read a page; sign or approve it."),
     ),
     **_table(
         "Find",
@@ -103,21 +108,46 @@ TOUR = ("up", "peers", "trust", "connect", "publish", "query", "show")
 EVERYDAY = ("web", "invite", "join", "import", "edit", "news")
 """`pkn --help` lists the commands of the README's tour first, and then these."""
 
-ALIASES: dict[str, str] = {"add": "publish", "circle": "team"}
+ALIASES: dict[str, str] = {
+    "add": "publish",
+    "circle": "team",
+    "start": "up",
+    "stop": "down",
+    "ls": "list",
+    "find": "query",
+    "view": "show",
+    "mv": "move",
+    "inbox": "news",
+    "whoami": "id",
+}
 
 # Names that people type from habit. They work, and a hint names the command.
 HABITS: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
 
-# Acts that are options of another command.
+# Acts that belong to another command.
 ACTS = {
     **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
     "append": "pkn edit ITEM --append TEXT adds a line to a note",
-    "trash": "pkn retract --trash ITEM puts an item into the trash, and pkn list --trash shows it",
-    "sign": "pkn comment --read ITEM signs that you have read an item",
-    "approve": "pkn comment --approve ITEM approves a version",
-    **dict.fromkeys(("move", "mv"), "pkn edit ITEM --folder PATH (or --to TEAM) moves an item"),
-    **dict.fromkeys(("delete", "erase"), "pkn retract ITEM deletes an item"),
+    "sign": "pkn signoff sign ITEM signs that you have read an item",
+    "approve": "pkn signoff approve ITEM approves a version",
+    "remind": "pkn signoff remind ITEM reminds those who have not signed",
+    "delete": "pkn retract ITEM deletes your own item, and pkn trash add ITEM puts away a team's page",
+    "rename": "pkn edit ITEM --title TITLE renames an item, and pkn move FOLDER/ PATH renames a folder",
+    "unshare": "pkn move ITEM --to private takes your item back from its readers",
+    "undo": "pkn edit ITEM@N returns to version N, and pkn trash restore ITEM brings back a trashed item",
+    "sync": "your daemon syncs by itself, and pkn status shows what has not been delivered",
+    "ping": "pkn peers shows who is connected, and pkn connect HOST:PORT tries an address",
+    "drafts": "pkn list --drafts lists your drafts",
+    "tree": "pkn list --tree shows the folders",
+    "new": "pkn publish writes a new item, and pkn team new NAME makes a team",
+    "init": "pkn up makes your home at its first start",
+    "grep": "pkn query WORDS searches all texts",
+    "friends": "pkn people lists the people whom you know",
 }
+
+NEVER_GUESSED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
+NEVER_GUESSED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
+"""Commands that delete or share. A similar spelling may mean the opposite, so it never suggests them."""
 
 
 def resolve(name: str) -> str | None:

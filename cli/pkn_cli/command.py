@@ -21,7 +21,7 @@ Callback = Callable[..., None]
 # Commands that give something to the user's readers.
 _SHARING = frozenset(
     ("answer", "ask", "bundle", "comment", "cut", "edit", "follow", "import", "merge", "publish", "share")
-)
+) | {"move", "request", "sign", "approve", "remind", "end"}
 
 
 def _item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:

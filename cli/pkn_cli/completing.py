@@ -59,11 +59,11 @@ def _typed(word: str) -> str:
     return "".join(f"\\\\{one}" if one in _SPECIAL else one for one in word)
 
 
-def _items(app: App) -> Words:
+def _items(app: App, *, trash: bool = False) -> Words:
     from pkn_cli.output.references import item_ref
     from pkn_protocol.control.summaries import ITEMS, ListFilter
 
-    for item in app.client.call(ITEMS, ListFilter(limit=_MOST_ITEMS)).items:
+    for item in app.client.call(ITEMS, ListFilter(limit=_MOST_ITEMS, trash=trash)).items:
         yield item_ref(item.item), item.title
 
 
@@ -109,7 +109,8 @@ def _audiences(app: App) -> Words:
 
 
 COMPLETED = {
-    **dict.fromkeys(("item", "question", "others"), Completed(_items)),
+    **dict.fromkeys(("item", "question", "others", "what", "before", "after"), Completed(_items)),
+    "trashed": Completed(lambda app: _items(app, trash=True)),
     **dict.fromkeys(("person", "people", "author"), Completed(_people)),
     "tags": Completed(_tags),
     **dict.fromkeys(("circle", "team"), Completed(_circles)),

@@ -1,4 +1,4 @@
-"""The options with which a daemon runs again after a repair or an update."""
+"""The options with which a daemon runs again after a restart, a repair or an update."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from pathlib import Path
 
 from pkn_cli.context import App
 from pkn_cli.offline import settings_offline
+from pkn_cli.service.manager import installed
+from pkn_protocol.control.status import SETTINGS, SettingSource
 
 
 def last_options(app: App, *, for_up: bool = False) -> list[str]:
@@ -22,6 +24,19 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
         # A later `pkn config set` replaced these options.
         replaced = _settings(app)
         given = {key: value for key, value in given.items() if key not in replaced}
+    return _as_options(given, for_up=for_up)
+
+
+def running_options(app: App) -> list[str]:
+    """Return the options that hold for the running daemon; none if its service can start it."""
+    settings = app.client.call(SETTINGS).settings
+    given = {entry.key: entry.value for entry in settings if entry.source is SettingSource.COMMAND_LINE}
+    if given.keys() <= {"name", "web"} and installed(app.home):
+        return []
+    return _as_options(given, for_up=False) + ["--web"] * ("web" in given)
+
+
+def _as_options(given: dict[str, str], *, for_up: bool) -> list[str]:
     known = {"listen": "--listen"} | ({} if for_up else {"name": "--name", "log_level": "--log-level"})
     chosen = [word for key, option in known.items() if given.get(key) for word in (option, str(given[key]))]
     return [*chosen, "--no-mdns"] if given.get("mdns") == "false" else chosen

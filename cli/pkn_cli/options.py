@@ -32,21 +32,19 @@ def _moment(context: click.Context, parameter: click.Parameter, text: str | None
 
 def filters(*, default_limit: int, most: int) -> _Decorator:
     """Add the filters of `query` and `list`: --tag, --author, --kind, --since, --limit."""
-    return _all(
-        plain_filters(),
-        click.option(
-            "--limit",
-            type=click.IntRange(1, most),
-            default=default_limit,
-            metavar="N",
-            help=f"Show at most N items (default {default_limit}).",
-        ),
+    return combined(plain_filters(), limit(default_limit, most))
+
+
+def limit(default: int, most: int) -> _Decorator:
+    text = f"Show at most N items (default {default})."
+    return combined(
+        click.option("--limit", type=click.IntRange(1, most), default=default, metavar="N", help=text)
     )
 
 
 def plain_filters() -> _Decorator:
     """Add the filters that choose items, without --limit."""
-    return _all(
+    return combined(
         click.option(
             "--tag", "tags", multiple=True, metavar="T", help="Only items with this tag; repeatable."
         ),
@@ -59,7 +57,7 @@ def plain_filters() -> _Decorator:
 def dates() -> _Decorator:
     """Add --from and --until, which go by an item's own date."""
     text = "Only items whose own date is in or {} a year (2019), month (2019-03) or day."
-    return _all(
+    return combined(
         click.option("--from", "dated_from", metavar="DATE", help=text.format("after")),
         click.option("--until", "dated_until", metavar="DATE", help=text.format("before")),
     )
@@ -68,11 +66,11 @@ def dates() -> _Decorator:
 def ready() -> _Decorator:
     """Add --ready to a command that runs until Ctrl-C. Scripts that do not ask for the line never get it."""
     text = 'First print "ready" (with --json: {"ready": true}). Nothing is missed from then on.'
-    return _all(click.option("--ready", is_flag=True, help=text))
+    return combined(click.option("--ready", is_flag=True, help=text))
 
 
 def since(help_text: str) -> _Decorator:
-    return _all(click.option("--since", callback=_moment, metavar="WHEN", help=help_text))
+    return combined(click.option("--since", callback=_moment, metavar="WHEN", help=help_text))
 
 
 def audience(help_text: str) -> _Decorator:
@@ -91,21 +89,21 @@ def to(name: str, *, default: str | None = None, **settings: Any) -> _Decorator:
             )
         return given[0] if given else default
 
-    return _all(click.option("--to", name, multiple=True, callback=only, **settings))
+    return combined(click.option("--to", name, multiple=True, callback=only, **settings))
 
 
 def team(help_text: str = "Only what is in this team.") -> _Decorator:
-    return _all(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
+    return combined(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
 
 
 def timeout(awaited: str, default: float, most: float = _MOST_SECONDS) -> _Decorator:
     text = f"Wait at most S seconds for {awaited} (default {default:.0f})."
     seconds = click.FloatRange(0.001, most)
-    return _all(click.option("--timeout", type=seconds, default=default, metavar="S", help=text))
+    return combined(click.option("--timeout", type=seconds, default=default, metavar="S", help=text))
 
 
 def yes(help_text: str = "Do not ask.") -> _Decorator:
-    return _all(click.option("--yes", is_flag=True, help=help_text))
+    return combined(click.option("--yes", is_flag=True, help=help_text))
 
 
 petname = click.option(
@@ -116,7 +114,19 @@ keep_metadata = click.option(
 )
 
 
-def _all(*options: _Decorator) -> _Decorator:
+def hidden(*options: _Decorator) -> _Decorator:
+    """Add released options that a newer command replaces. They work, but help and completion omit them."""
+
+    def decorate(function: Any) -> Any:
+        visible = len(getattr(function, "__click_params__", ()))
+        for option in combined(*options)(function).__dict__["__click_params__"][visible:]:
+            option.hidden = True
+        return function
+
+    return decorate
+
+
+def combined(*options: _Decorator) -> _Decorator:
     def decorate(function: Callable[..., None]) -> Callable[..., None]:
         for option in reversed(options):
             function = option(function)

@@ -65,9 +65,22 @@ def run_reported(run: Callable[[], object], *, as_json: bool) -> int:
 
 
 def _usage(error: click.UsageError) -> Failure:
+    if isinstance(error, click.NoSuchOption) and error.ctx is not None:
+        hidden = {
+            flag
+            for option in error.ctx.command.params
+            if getattr(option, "hidden", False)
+            for flag in option.opts
+        }
+        similar = [flag for flag in error.possibilities or () if flag not in hidden]
+        error = click.NoSuchOption(error.option_name, error.message, similar, error.ctx)
     message = error.format_message().rstrip(".")
     path = error.ctx.command_path if error.ctx is not None else "pkn"
     hint = f"see {path} --help"
+    if isinstance(error, click.NoSuchCommand) and error.ctx and isinstance(error.ctx.command, click.Group):
+        # click would answer `rename` with `remove`.
+        message = error.message.rstrip(".")
+        hint = f"{path} takes one of: {', '.join(error.ctx.command.list_commands(error.ctx))}"
     if isinstance(error, click.NoSuchOption) and error.ctx is not None and _takes_text(error.ctx.command):
         hint = f"a text that begins with a hyphen goes after --, as in: {path} … -- {error.option_name}"
     return Failure("usage", message[:1].lower() + message[1:], hint, status=Exit.WRONG_USAGE)

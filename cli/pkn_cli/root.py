@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
-from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, TOUR, resolve
+from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, NEVER_GUESSED, TOUR, resolve
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
 from pkn_cli.failures import Exit as Status
@@ -19,7 +19,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.reporting import run_reported, wants_json
 
 # Commands whose words may begin with a hyphen.
-_TAKE_HYPHENS = frozenset({"query", "search", "watch", "for"})
+_TAKE_HYPHENS = frozenset({"query", "search", "find", "watch", "for"})
 
 
 class RootGroup(click.Group):
@@ -132,10 +132,12 @@ def _with_long_help(arguments: list[str]) -> list[str]:
 def _nearest(typed: str) -> str:
     import difflib
 
-    near = difflib.get_close_matches(typed, [*COMMANDS, *ALIASES, *HABITS, *ACTS], n=1)
-    if not near:
-        return "pkn --help lists all commands"
-    return ACTS.get(near[0]) or f"did you mean pkn {resolve(near[0])}?"
+    if typed in ACTS:
+        return ACTS[typed]
+    for near in difflib.get_close_matches(typed, [*COMMANDS, *ALIASES, *HABITS], n=1, cutoff=0.7):
+        if resolve(near) not in NEVER_GUESSED:
+            return f"did you mean pkn {resolve(near)}?"
+    return "pkn --help lists all commands"
 
 
 def _show_version(context: click.Context, _: click.Parameter, value: bool) -> None:

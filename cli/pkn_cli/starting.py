@@ -15,6 +15,7 @@ from pkn_cli.client import JsonObject
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.service.calls import call
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
 from pkn_client.process import daemon_process
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
@@ -76,6 +77,18 @@ def start_daemon(
         f"pknd is still starting after {START_SECONDS:.0f} s",
         f"wait, then check with: {typed('status')}; {app.home / 'pknd.log'} says more",
     )
+
+
+def restart_system_unit(app: App, unit: str) -> JsonObject:
+    """Let systemd restart a server's daemon, and return its status. If systemd refuses, it keeps running."""
+    try:
+        call("systemctl", "--no-ask-password", "restart", unit)
+    except Failure as failure:
+        raise Failure(failure.code, failure.message, f"type: sudo systemctl restart {unit}") from None
+    for _ in _polls(app.home):
+        if (status := _status(app)) is not None:
+            return status
+    raise Failure("start-failed", "systemd did not start pknd", f"see: journalctl -u {unit}")
 
 
 def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], None]) -> None:

@@ -115,9 +115,9 @@ def name_archived(app: App, items: list[str], *, is_erased: bool = False) -> Non
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
         refs = " ".join(map(item_ref, items))
-        app.note(f"to bring it back: {typed(f'retract --undo {refs}')}")
+        app.note(f"to bring it back: {typed(f'trash restore {refs}')}")
         if not is_erased:
-            app.note(f"to erase it: {typed(f'retract --erase {refs}')}")
+            app.note(f"to erase it: {typed(f'erase {refs}')}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

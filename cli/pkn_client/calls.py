@@ -92,7 +92,7 @@ def read(shape: type[Result], reply: object) -> Result:
     try:
         return from_json(shape, reply)
     except BadShape as error:
-        hint = "pkn and pknd may not have the same version; restart the daemon with pkn down and pkn up"
+        hint = "pkn and pknd may not have the same version; restart the daemon with pkn restart"
         raise Error("bad-answer", f"pknd sent an answer of the wrong form: {error}", hint) from error
 
 

@@ -15,7 +15,7 @@ from pkn_client.errors import Error, NotRunning, Starting, Suggestion
 from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
 from pkn_client.process import daemon_process
 from pkn_client.reply import Reply
-from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, ErrorCode
+from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
 from pkn_system import system
@@ -102,7 +102,7 @@ class Transport:
         program: str = "pkn",
     ) -> None:
         """`warn` gets problems that the daemon reports with any reply. Advice names `program`."""
-        self._headers = {PROGRAM_HEADER: quote(program, errors="replace")}
+        self._headers = {PROGRAM_HEADER: quote(program, errors="replace"), VERBS_HEADER: "1"}
         self._home = home
         self._socket = system.control_path(home)
         self._start_hint = start_hint

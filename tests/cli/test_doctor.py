@@ -78,7 +78,7 @@ def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.parametrize(
     ("plant", "check", "step"),
     [
-        (_older, "version", "pkn down; pkn up"),
+        (_older, "version", "pkn restart"),
         (_damaged, "database", "pkn repair"),
         (_wrong_clock, "clock", "set the date and time"),
         (_no_multicast, "mDNS", "pkn connect HOST"),
@@ -150,4 +150,4 @@ def test_up_tells_a_default_once_and_an_old_daemon_each_time(healthy: FakeDaemon
     healthy.on("GET", "/v1/identity", IDENTITY)
     assert run("up", "--json").stderr == ""
     assert "pkn config set hidden true" in run("up").stderr
-    assert run("up").stderr == "your daemon still runs 0.6.0; to restart it: pkn down; pkn up\n"
+    assert run("up").stderr == "your daemon still runs 0.6.0; to restart it: pkn restart\n"

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 import pytest
 
-from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS, resolve
+from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, HABITS, resolve
 from pkn_cli.command import PknCommand
 from pkn_cli.context import App
 from pkn_cli.root import pkn
@@ -80,7 +80,7 @@ def test_a_command_says_what_it_prints_and_takes_json(path: str) -> None:
 @pytest.mark.parametrize("path", PLAIN)
 def test_every_option_says_what_it_does(path: str) -> None:
     for parameter in PLAIN[path].params:
-        if isinstance(parameter, click.Option):
+        if isinstance(parameter, click.Option) and not parameter.hidden:
             assert parameter.help, parameter.opts
 
 
@@ -154,6 +154,31 @@ def test_an_unknown_command_names_the_nearest(run: Run) -> None:
     assert (result.exit_code, result.stdout) == (2, "")
     assert result.stderr == "pkn: there is no command 'qurey'; did you mean pkn query?\n"
     assert "pkn publish -m TEXT" in run("note", "Call the plumber").stderr
+
+
+@pytest.mark.parametrize("line", ["retrace", "shared", "erased", "thrash", "unpublish", "rn", "team rename"])
+def test_a_likeness_suggests_nothing_that_deletes_or_shares(line: str, run: Run) -> None:
+    result = run(*line.split())
+    assert result.exit_code == 2 and "did you mean" not in result.stderr.lower()
+
+
+@pytest.mark.parametrize("word", ACTS)
+def test_the_name_of_an_act_leads_to_its_command(word: str, run: Run) -> None:
+    said = run(word).stderr
+    assert ACTS[word] in said and set(re.findall(r"pkn (\w+)", said)) <= set(COMMANDS)
+
+
+def test_restoring_a_title_names_the_trash(run: Run) -> None:
+    assert "pkn trash restore Tunnel" in run("restore", "Tunnel").stderr
+
+
+@pytest.mark.parametrize("name", ["edit", "comment", "retract", "list", "history"])
+def test_replaced_options_stand_in_the_reference_alone(name: str, run: Run) -> None:
+    table = (REPOSITORY / "docs/commands.md").read_text("utf-8").partition("## Earlier spellings")[2]
+    rows = "".join(row for row in table.splitlines() if row.startswith(f"| `pkn {name} "))
+    hidden = {option.opts[0] for option in ALL[f"pkn {name}"].params if getattr(option, "hidden", False)}
+    assert hidden and hidden <= set(re.findall(r"--[a-z-]+", rows))
+    assert hidden.isdisjoint(re.findall(r"--[a-z-]+", run(name, "--help").stdout))
 
 
 @pytest.mark.slow

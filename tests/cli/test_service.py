@@ -100,6 +100,9 @@ def test_the_system_starts_the_daemon_and_up_goes_through_it(pkn: Pkn, tmp_path:
     started = pkn("up")
     assert started.returncode == 0, started.stderr
     assert json.loads(pkn("status", "--json").stdout)["name"] == "Ada"
+    # Only a start by the service makes this file.
+    (errors := Path(json.loads(pkn("status", "--json").stdout)["home"]) / "service-errors").unlink()
+    assert "has restarted" in pkn("restart").stdout and errors.exists()
     assert pkn("down").returncode == 0
     assert pkn("service", "remove").returncode == 0
     assert not file.exists()

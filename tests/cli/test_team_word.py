@@ -75,13 +75,3 @@ def test_a_script_gets_the_released_table(word: str, run: Run, daemon: FakeDaemo
     daemon.on("GET", "/v1/circles", from_json(Circles, {"circles": [team]}))
     result = run(word)
     assert (result.stdout.split()[0], result.stderr) == ("circle", "")
-
-
-@pytest.mark.parametrize(
-    ("typed", "command", "option"),
-    [("trash", "retract", "--trash"), ("sign", "comment", "--read"), ("move", "edit", "--folder")],
-)
-def test_an_act_names_its_command(typed: str, command: str, option: str, run: Run) -> None:
-    result = run(typed, "abcd")
-    assert result.exit_code == 2 and f"pkn {command} " in result.stderr and option in result.stderr
-    assert option in run(command, "--help").stdout

@@ -17,7 +17,7 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
 
     def answered(answer: str, *words: str) -> str:
         with monkeypatch.context() as patch:
-            patch.setattr("pkn_cli.commands.retract.can_ask", lambda: True)
+            patch.setattr("pkn_cli.retracting.can_ask", lambda: True)
             done = ann.run("retract", *words, text=f"{answer}\n")
         assert done.returncode == (answer == "n"), done.stderr
         return done.stderr + done.stdout
@@ -40,7 +40,7 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
         assert [one["item"] for one in ann.pkn("retract", "--undo", door, "gate")["items"]] == [door, gate]
         assert ann.pkn("list", "--trash")["items"] == []
 
-        assert "--erase --others" in ann.run("retract", door, "--erase", "--yes").stderr
+        assert f"pkn erase {door} --others" in ann.run("retract", door, "--erase", "--yes").stderr
         assert "erases 1 version and 1 comment by Ben" in answered("n", door, "--erase")
         assert answered("y", comment, "--erase").endswith("  erased\n")
         assert "2 items cleaned" in answered("y", "--words", "qqsesame", "--circle", "aero")

@@ -25,7 +25,7 @@ from tests.support.inside import Inside
 
 T = TypeVar("T")
 
-_NEED_A_PROCESS = frozenset({"up", "down", "repair", "restore", "service", "mcp"})
+_NEED_A_PROCESS = frozenset({"up", "down", "restart", "repair", "restore", "service", "mcp"})
 """These start, end or replace a process. The daemon's would be the test's own."""
 _one_command = threading.Lock()
 

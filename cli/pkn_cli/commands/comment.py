@@ -7,10 +7,10 @@ from typing import Any
 import click
 
 from pkn_cli.command import command
+from pkn_cli.commands.signoff import comment_options, run_comment_options
 from pkn_cli.commenting import onward_option, write_comment, write_mark
 from pkn_cli.context import App
 from pkn_cli.enclosing import introduce
-from pkn_cli.sign_offs import sign_off_options, write_sign_off
 from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 
@@ -25,7 +25,6 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
         "pkn comment h2kq7xmv3a --quote 'at 20 °C or more' 'The air or the mould?'",
         "pkn comment k5wd3nqz7e --resolve",
         "pkn comment k5wd3nqz7e --solved",
-        "pkn comment h2kq7xmv3a --please-read --by 2027-03-19",
     ],
 )
 @click.argument("item")
@@ -48,7 +47,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
     help="Offer to connect with the person behind a passed-on question or answer, or accept the offer ITEM.",
 )
 @click.option("--yes", is_flag=True, help="Connect without asking.")
-@sign_off_options
+@comment_options
 def comment(
     app: App,
     item: str,
@@ -80,9 +79,6 @@ def comment(
     WORDS may differ from the text.
 
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
-
-    A request to read stays in each member's pkn news until they sign with --read. pkn history ITEM --signed
-    lists who has. You sign, approve or ask for only a text that you have read, written, or named as ITEM@3.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
     given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None, "introduce": introduces}
@@ -91,7 +87,7 @@ def comment(
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
     if occurrence is not None and quote is None:
         raise click.UsageError("--occurrence needs --quote")
-    if write_sign_off(app, item, text, signing, has_others=bool(marks or reply_to)):
+    if run_comment_options(item, text, signing, has_others=bool(marks or reply_to)):
         return
     if introduces:
         if onward is False:

@@ -149,4 +149,4 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     if setting.key in ("scan_languages", "speech_model"):
         app.note(f"earlier files keep their words; to read them again: {typed('config recognise-again')}")
     if setting.needs_restart and running:
-        app.note(f"the new value applies from the next start on: {typed('down')}, then {typed('up')}")
+        app.note(f"the new value applies from the next start on: {typed('restart')}")

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import click
 
 from pkn_cli import options
 from pkn_cli.command import command
+from pkn_cli.commands.move import move_item, move_options
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App, typed
 from pkn_cli.drafts import discard
@@ -18,15 +20,11 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
-from pkn_cli.readers import change_readers
-from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
-from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.recognition import CORRECT, CorrectRequest
 from pkn_protocol.control.references import split_version
 
@@ -37,19 +35,15 @@ from pkn_protocol.control.references import split_version
     examples=[
         "pkn edit h2kq7xmv3a",
         "pkn edit h2kq7xmv3a notes.md",
+        "pkn edit Tunnel --title 'Wind tunnel'",
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit Shopping --append '- oat milk'",
         "pkn edit talk.mp4 --correct 'Ren olds' Reynolds",
         "pkn edit h2kq7xmv3a@3",
-        "pkn edit h2kq7xmv3a --to team",
-        "pkn edit hr/ --folder people --team aero",
-        "pkn edit hr/ --title 'People and pay' --team aero",
-        "pkn edit h2kq7xmv3a --after hr/benefits/",
-        "pkn edit hr/ --team aero --to managers",
         "pkn edit h2kq7xmv3a --suggest",
     ],
 )
-@click.argument("item", metavar="ITEM|FOLDER/")
+@click.argument("item")
 @click.argument("source", metavar="[FILE|-]", required=False, type=click.Path(allow_dash=True))
 @click.option("-a", "--append", metavar="TEXT", help="Add this at the end; - reads it from standard input.")
 @click.option(
@@ -58,15 +52,10 @@ from pkn_protocol.control.references import split_version
     metavar="WRONG RIGHT",
     help="Replace words that were recognised in a recording or scan.",
 )
-@click.option("--title", metavar="T", help="New title. An empty one removes a folder's title.")
+@click.option("--title", metavar="T", help="New title.")
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="New tag, in place of all old ones; repeatable."
 )
-@click.option("--folder", metavar="PATH", help="Move it to this folder of the tree; / is the top.")
-@click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree.")
-@click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree.")
-@click.option("--first", is_flag=True, help="Put it first in its folder, after the front page.")
-@options.team("The team that has FOLDER/; without it, your own tree.")
 @click.option("--no-tags", is_flag=True, help="Remove all tags.")
 @click.option("--lang", metavar="L", help="New language, such as en, de or pt-BR.")
 @click.option(
@@ -75,15 +64,7 @@ from pkn_protocol.control.references import split_version
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
 @click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
-@options.audience("New readers of your own item, or another team if you are an admin.")
-@click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
-@click.option(
-    "--others", is_flag=True, help="With --to, as an admin: erase other people's work in the old team."
-)
-@click.option(
-    "--signatures", is_flag=True, help="With --to a section: show signatures and comments to new readers too."
-)
-@options.yes("With --to: do it without asking, also for more readers.")
+@options.hidden(move_options)
 def edit(
     app: App,
     item: str,
@@ -93,23 +74,15 @@ def edit(
     title: str | None,
     tags: tuple[str, ...],
     folder: str | None,
-    before: str | None,
-    after: str | None,
-    first: bool,
-    circle: str | None,
     no_tags: bool,
     lang: str | None,
     kind: str | None,
     suggest: bool,
     message: str,
     discard_draft: bool,
-    audience: str | None,
-    keep: bool,
-    others: bool,
-    signatures: bool,
-    yes: bool,
+    **moving: Any,
 ) -> None:
-    """Edit an item, a comment or a folder.
+    """Edit the text, title or tags of an item, or a comment.
 
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
@@ -126,17 +99,14 @@ def edit(
     edit of a note, and is merged with edits of a page.
     Old versions stay readable until you drop them with pkn history --drop-old.
 
-    --folder, --before, --after and --first move an item or a folder, and write no version. A folder is
-    named by its path with a slash at the end. Its --title shows in place of its name.
-
-    --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
-    leads there. You first read what happens to old versions and comments; neither gets more readers.
-    An admin of two teams can move any page or folder from one into the other.
+    pkn move changes the folder or the readers.
     """
-    positions = (before is not None) + (after is not None) + first
+    audience = moving["audience"]
+    is_moving = any(value not in (None, False) for name, value in moving.items() if name != "yes")
     if append is not None and (source or audience or discard_draft):
         raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
-    has_change = any((source, append, title, tags, folder, positions, no_tags, lang, kind, suggest, audience))
+    is_placed = any(moving[name] for name in ("before", "after", "first", "audience"))
+    has_change = any((source, append, title, tags, folder, is_placed, no_tags, lang, kind, suggest))
     if correct is not None:
         if has_change or discard_draft:
             raise click.UsageError("--correct goes with no other change")
@@ -149,20 +119,10 @@ def edit(
             raise click.UsageError("--discard-draft goes with no other change")
         discard(app, item)
         return
-    if positions > 1:
-        raise click.UsageError("give only one of --before, --after and --first")
-    if circle is not None and not item.endswith("/"):
-        raise click.UsageError("--team needs a folder, with a slash at its end: hr/")
-    if (keep or others or signatures) and audience is None:
-        raise click.UsageError(f"--{'keep' if keep else 'others' if others else 'signatures'} needs --to")
     if audience is not None:
-        if source or title or tags or no_tags or lang or suggest or message or positions:
+        if source or tags or no_tags or lang or suggest or message:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
-        new_kind = None if kind is None else Kind(kind)
-        request = ReadersRequest(
-            audience, new_kind, folder, keep, confirmed=yes, others=others, signatures=signatures
-        )
-        change_readers(app, item, request, circle)
+        move_item(app, item, folder=folder, title=title, kind=kind, **moving)
         return
     if message and not suggest:
         raise click.UsageError("--message needs --suggest")
@@ -179,22 +139,12 @@ def edit(
         kind=None if kind is None else Kind(kind),
         restore=source is None and split_version(item)[1] is not None,
     )
-    is_folder = item.endswith("/") and (folder is not None or title is not None or positions or circle)
+    is_folder = item.endswith("/") and (folder is not None or title is not None or is_moving)
     is_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
-    if (is_folder or positions) and not is_move:
-        raise click.UsageError(
-            "a folder takes only --folder, --title, --before, --after and --first"
-            if is_folder
-            else "--before, --after and --first go only with --folder: edit the item first"
-        )
-    if is_folder and change == EditRequest() and not positions:
-        raise click.UsageError("--team needs --folder, --title, --before, --after, --first or --to")
-    if is_move and (is_folder or positions or folder is not None):
-        move(
-            app,
-            item,
-            MoveRequest(folder, circle=circle, before=before, after=after, first=first, title=title),
-        )
+    if (is_folder or is_moving) and not is_move:
+        raise click.UsageError("a move goes with no other change: edit the item first, then use pkn move")
+    if is_move and (is_folder or is_moving or folder is not None):
+        move_item(app, item, folder=folder, title=title, kind=None, **moving)
         return
     if change == EditRequest():
         item, change = _from_editor(app, item, suggest=suggest)

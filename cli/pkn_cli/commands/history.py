@@ -32,18 +32,14 @@ _HIDDEN = {
 @command(
     "history",
     prints="a table of versions, newest first: reference, number, time, author, title, size and state.",
-    examples=[
-        "pkn history h2kq7xmv3a",
-        "pkn history h2kq7xmv3a --signed",
-        "pkn history h2kq7xmv3a --drop-old",
-    ],
+    examples=["pkn history h2kq7xmv3a", "pkn history h2kq7xmv3a --drop-old"],
 )
 @click.argument("item")
 @click.option(
     "--page", type=click.IntRange(0, MOST_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
 )
-@click.option("--signed", is_flag=True, help="List who has and has not signed it as read.")
-@click.option("--request", metavar="REF", help="With --signed: for this request instead of the newest.")
+@click.option("--signed", is_flag=True, hidden=True)
+@click.option("--request", hidden=True)
 @click.option("--drop-old", is_flag=True, help="Delete your old versions, here and for all readers.")
 @options.yes("Do not ask before dropping.")
 def history(

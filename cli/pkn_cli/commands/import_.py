@@ -473,7 +473,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         [
             f"{short_path(one.path)} is gone, but its item stays; "
             + (
-                f"to put it into the trash: {typed(f'retract {item_ref(one.id)} --trash')}"
+                f"to put it into the trash: {typed(f'trash add {item_ref(one.id)}')}"
                 if one.in_circle
                 else f"to retract it: {typed(f'retract {item_ref(one.id)}')}"
             )

@@ -23,8 +23,8 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
-_DEFAULT_LIMIT = 50
-_MOST = 1_000_000
+DEFAULT_LIMIT = 50
+MAX_ITEMS = 1_000_000
 # Most items in one reply of the control API; a longer list takes several.
 _PAGE = 1_000
 
@@ -39,7 +39,7 @@ _PAGE = 1_000
         "pkn list --drafts",
     ],
 )
-@options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
+@options.filters(default_limit=DEFAULT_LIMIT, most=MAX_ITEMS)
 @options.dates()
 @options.audience("Only items for this audience.")
 @options.team()
@@ -50,7 +50,7 @@ _PAGE = 1_000
     is_flag=True,
     help="Only texts that are out of date, or a year unchanged and unconfirmed.",
 )
-@click.option("--trash", is_flag=True, help="Show the trash of your teams, or of one.")
+@click.option("--trash", is_flag=True, hidden=True)
 @click.option("--drafts", is_flag=True, help="Show your unpublished texts, each with its changes.")
 @click.option("--tree", is_flag=True, help="Show the folders of a team, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
@@ -101,7 +101,7 @@ def list_items(
     if trash:
         if tree or folder is not None or wanted != ListFilter(audience=audience):
             raise click.UsageError("--trash goes only with --team and --limit")
-        _show_trash(app, app.result(ItemList, _pages(app, replace(wanted, trash=True), limit)))
+        show_trash(app, audience, limit)
         return
     if tree or folder is not None:
         show_tree(app, _as_tree(wanted, folder or "/", limit))
@@ -122,7 +122,8 @@ def list_items(
         app.note(f"--limit N shows more than the newest {len(found.items)}")
 
 
-def _show_trash(app: App, found: ItemList) -> None:
+def show_trash(app: App, team: str | None, limit: int) -> None:
+    found = app.result(ItemList, _pages(app, ListFilter(audience=team, trash=True), limit))
     if not found.items:
         app.note("the trash is empty")
         return
@@ -138,7 +139,7 @@ def _show_trash(app: App, found: ItemList) -> None:
     ]
     print_table(["item", "title", team_word(), "trashed", "by"], rows, flexible=1)
     more = "" if found.cursor is None else "--limit N shows more; "
-    app.note(f"{more}to bring one back: {typed('retract --undo ITEM')}")
+    app.note(f"{more}to bring one back: {typed('trash restore ITEM')}")
 
 
 def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
@@ -152,7 +153,7 @@ def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
         wanted.audience,
         author,
         folder,
-        limit=_MOST if is_whole else limit,
+        limit=MAX_ITEMS if is_whole else limit,
         tags=wanted.tags,
         kind=wanted.kind,
         since=wanted.since,

@@ -13,12 +13,13 @@ from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
-from pkn_cli.failures import Failure
+from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.saving_home import run_backup
+from pkn_system import system
 
 
 @command(
@@ -31,6 +32,8 @@ from pkn_cli.saving_home import run_backup
 def restore(app: App, file: str, yes: bool) -> None:
     """Restore everything from a backup.
 
+    For a page in the trash, use pkn trash restore.
+
     Stop your daemon first, and start it afterwards. Your peers then send what is newer than the backup.
     Your daemon shares nothing by itself until you have run pkn status --review.
 
@@ -41,6 +44,9 @@ def restore(app: App, file: str, yes: bool) -> None:
     If the machine of the backup still runs, stop its daemon. Otherwise both have the same device key, and
     each peer connects to only one of them. Nothing is lost by that.
     """
+    if not os.path.lexists(file):
+        undo = typed(f"trash restore {system.shell_word(file)}")
+        raise no_file(file, f"to bring a page back from the trash: {undo}", what="backup file")
     replace, secret = yes, ""
     while True:
         try:

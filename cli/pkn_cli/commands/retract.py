@@ -2,61 +2,17 @@
 
 from __future__ import annotations
 
-import os
-import re
-from collections.abc import Sequence
-from dataclasses import replace
-from unicodedata import normalize
+from typing import Any
 
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.command import command
-from pkn_cli.commenting import comment_named
-from pkn_cli.context import App, typed
-from pkn_cli.failures import Exit, Failure, NotRunning
-from pkn_cli.numbers import is_number, numbered_item
-from pkn_cli.output.amounts import count
-from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import title_of
-from pkn_cli.output.references import item_ref
-from pkn_cli.output.terminal import can_ask, clip
-from pkn_cli.taking_back import (
-    attachment_lines,
-    described,
-    hit_lines,
-    name_archived,
-    name_former_readers,
-    planned_retraction,
-    retract_items,
-)
-from pkn_cli.writing import text_from_stdin
-from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import (
-    EDIT,
-    ITEM,
-    RETRACT,
-    EditRequest,
-    Retracted,
-    RetractOptions,
-    ShowOptions,
-)
-from pkn_protocol.control.references import without_address
-from pkn_protocol.control.summaries import ITEMS, ItemSummary, ListFilter
-from pkn_protocol.control.work import RETRACTED, RetractRequest, RetractSummary
-from pkn_system import system
-
-_COMMENT_COLUMNS = 60
-_MOST_IN_TRASH = 1000
-_QUESTIONS = {
-    "trashed": "Put it into the trash?",
-    "taken-back": "Take your versions back?",
-    "erased": "Erase for good?",
-    "cleaned": "Erase the words for good?",
-}
-_REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
+from pkn_cli.commands.erase import erase_options
+from pkn_cli.commands.trash import restore_items
+from pkn_cli.context import App
+from pkn_cli.retracting import delete_items, selection_options
+from pkn_protocol.control.work import RetractRequest
 
 
 @command(
@@ -67,41 +23,17 @@ _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
         "pkn retract h2kq7xmv3a k5wd3nqz7e --yes",
         "pkn retract ~/notes/old",
         "pkn retract --import",
-        "pkn retract h2kq7xmv3a --trash",
-        "pkn retract h2kq7xmv3a@3 --erase --others",
-        "pkn retract --words - --team aero",
     ],
 )
-@click.argument("what", nargs=-1, metavar="[ITEM|PATH]...")
-@click.option("--import", "last_import", is_flag=True, help="Everything that the last import added.")
-@click.option("--trash", is_flag=True, help="Put a team's items into its trash, and erase nothing.")
-@click.option("--undo", is_flag=True, help="Bring items back from the trash.")
-@click.option("--erase", is_flag=True, help="Erase all that you may of a team's pages that others wrote on.")
-@click.option("--others", is_flag=True, help="With --erase, as an admin: erase other people's work too.")
-@click.option("--words", metavar="TEXT|-", help="As an admin, erase these words wherever the team has them.")
-@options.team("The team for --words.")
-@click.option("--inside-words", is_flag=True, help="With --words: erase letters inside longer words too.")
-@click.option(
-    "--sections", is_flag=True, help="With --words and --yes: erase in your sections of the team too."
+@selection_options
+@options.hidden(
+    erase_options, *(click.option(flag, is_flag=True) for flag in ("--trash", "--undo", "--erase"))
 )
-@click.option("--dry-run", is_flag=True, help="Show what would go, and change nothing.")
 @options.yes()
 def retract(
-    app: App,
-    what: tuple[str, ...],
-    last_import: bool,
-    trash: bool,
-    undo: bool,
-    erase: bool,
-    others: bool,
-    words: str | None,
-    circle: str | None,
-    inside_words: bool,
-    sections: bool,
-    dry_run: bool,
-    yes: bool,
+    app: App, what: tuple[str, ...], trash: bool, undo: bool, erase: bool, yes: bool, **given: Any
 ) -> None:
-    """Retract, trash or erase items and comments.
+    """Delete your own items and comments.
 
     An item that you alone wrote is deleted with all its versions, here and at every honest peer that hears of
     it. There is no undo, so the command asks first; without a terminal it needs --yes.
@@ -112,248 +44,14 @@ def retract(
     Pictures and attachments go with their note, unless another note shows them or you published them on
     their own.
 
-    Your page in a team that others wrote on goes into the trash instead; pkn list --trash shows it. Of
-    another person's page, only your own versions are taken back.
-
-    An admin erases anybody's item, version (ITEM@3) or comment with --erase. On a terminal the question is
-    enough; with --yes that needs --others. --words - reads the words from standard input, which keeps them
-    out of your shell's history. The question shows each hit, also in your sections and drafts.
+    Your page in a team that others wrote on goes into the trash instead. Of another person's page, only your
+    own versions are taken back. See also pkn trash and pkn erase.
     """
-    _check_usage(bool(what), last_import, trash, undo, erase, others, words, circle)
-    if words is None and (inside_words or sections):
-        raise click.UsageError("--inside-words and --sections need --words")
-    if dry_run and undo:
-        raise click.UsageError("--undo takes no --dry-run")
-    if not (yes or trash or undo or dry_run or can_ask()):
-        flags = {
-            "--import": last_import,
-            "--erase": erase,
-            "--others": others,
-            "--words -": words is not None,
-            "--inside-words": inside_words,
-            "--sections": sections,
-        }
-        named = (*what, *(() if circle is None else ("--team", circle)))
-        given = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
-        raise Failure(
-            "usage",
-            f"retracting {given} cannot be undone, and there is no terminal to ask on",
-            f"confirm with: {typed(f'retract {given} --yes')}",
-            status=Exit.WRONG_USAGE,
-        )
-    what = tuple(_numbered(app, without_address(one)) for one in what)
-    if undo:
-        _undo(app, what)
-        return
-    paths = [one for one in what if _is_path(app, one)]
-    request = RetractRequest(
-        tuple(one for one in what if one not in paths),
-        tuple(map(os.path.abspath, paths)),
-        last_import,
-        archive=not (erase or trash),
-        trash=trash,
-        others=others,
-        words=_secret_words() if words == "-" else words,
-        circle=circle,
-        inside_words=inside_words,
-        sections=sections,
-    )
-    if dry_run:
-        planned = app.result(RetractSummary, retract_items(app, replace(request, dry_run=True)))
-        for line in described(planned) if planned.items else ():
-            app.say(line)
-        if not planned.items:
-            _print_several(app, planned, erase=erase, was_asked=False)
-        return
-    is_one = len(what) == 1 and not paths and not last_import
-    if was_asked := not (yes or trash):
-        request = _confirmed(app, request, is_one=is_one)
-    if is_one and not request.anyway:
-        how = RetractOptions(request.archive, trash, request.others)
-        reply = with_deliveries(app, app.client.json(RETRACT.of(request.items[0]), how))
-        _print_one(app, app.result(Retracted, reply), erase=erase, was_asked=was_asked)
-    else:
-        done = app.result(RetractSummary, with_deliveries(app, retract_items(app, request)))
-        _print_several(app, done, erase=erase, was_asked=was_asked)
-    note_deletions(app)
-
-
-def _check_usage(
-    has_items: bool,
-    last_import: bool,
-    trash: bool,
-    undo: bool,
-    erase: bool,
-    others: bool,
-    words: str | None,
-    circle: str | None,
-) -> None:
-    if (words is None) != (circle is None):
-        raise click.UsageError("--words and --team go together")
-    if words is not None and (has_items or last_import or trash or undo):
-        raise click.UsageError("--words searches the whole team, and takes no item")
-    if words is None and not has_items and (undo or not last_import):
-        raise click.UsageError("name an item, a file or a folder, or use --import")
     if trash + undo + erase > 1:
         raise click.UsageError("use only one of --trash, --undo and --erase")
-    if others and not erase:
-        raise click.UsageError("--others needs --erase")
-
-
-def _secret_words() -> str:
-    return str(click.prompt("Words to erase", hide_input=True, err=True)) if can_ask() else text_from_stdin()
-
-
-def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractRequest:
-    """Show exactly what would go, and ask. The yes covers other people's work if the plan names it."""
-    asked = (
-        replace(request, others=not request.archive)
-        if request.words is None
-        else replace(request, sections=True)
-    )
-    try:
-        planned = planned_retraction(app, asked)
-    except Failure as failure:
-        if not (failure.is_unknown_key("others") or failure.is_unknown_key("sections")):
-            raise
-        planned = planned_retraction(app, asked := request)
-    if request.words is not None and not planned.items:
-        # What arrives meanwhile must not go without a question.
-        return replace(asked, dry_run=True)
-    acts = {one.act for one in planned.items} if request.words is None else {"cleaned"}
-    if is_one and acts == {RETRACTED}:
-        first = planned.items[0]
-        lines = [*attachment_lines(planned.attachments), *map(harmless, (*first.notes, *planned.warnings))]
-        comment = comment_named(app, first.id)
-        question = (
-            f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"
-        )
-        if comment is not None:
-            question = f"Retract the comment {clip(title_of(comment.text), _COMMENT_COLUMNS)!r}"
-        question += " for good?"
+    if not undo:
+        delete_items(app, what, RetractRequest(archive=not (erase or trash), trash=trash, **given), yes=yes)
+    elif not what or any(value for name, value in given.items() if name != "last_import"):
+        raise click.UsageError("--undo takes items, and no other option")
     else:
-        lines = list(described(planned))
-        question = _QUESTIONS.get(acts.pop(), "") if len(acts) == 1 else ""
-    if request.words is not None and planned.shown is None:
-        lines.append("the running daemon is older, and erases inside longer words too; restart it first")
-    for line in lines:
-        click.echo(line, err=True)
-    confirm(question or "Retract for good?", otherwise="nothing was retracted")
-    anyway = planned.needs_anyway
-    if request.words is not None:
-        return replace(asked, anyway=anyway, shown=planned.shown)
-    # Only the items that were shown: an import may have added more since.
-    shown = planned.items[:1] if is_one else planned.items
-    return replace(asked, items=tuple(one.id for one in shown), paths=(), last_import=False, anyway=anyway)
-
-
-def _trashed(item: str, trash: Sequence[ItemSummary]) -> str:
-    """Turn a title into a reference. The daemon knows titles only outside the trash."""
-    title = normalize("NFC", item).casefold()
-    same = [page.item for page in trash if normalize("NFC", page.title).casefold() == title]
-    if same[1:]:
-        problem = f"{len(same)} pages or files in the trash have the title {item!r}"
-        raise Failure(ErrorCode.AMBIGUOUS, problem, f"type a reference from {typed('list --trash')}")
-    return same[0] if same else item
-
-
-def _undo(app: App, items: tuple[str, ...]) -> None:
-    trash = app.client.call(ITEMS, ListFilter(trash=True, limit=_MOST_IN_TRASH)).items
-    details = (app.client.call(ITEM.of(_trashed(item, trash)), ShowOptions(fetch=False)) for item in items)
-    found = {one.item: one for one in details}
-    for one in found.values():
-        if one.trashed is None:
-            raise Failure(ErrorCode.CONFLICT, f"{title_of(one.title)!r} is not in the trash")
-    replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in found]
-    if app.json:
-        app.print_json({"items": replies})
-        return
-    for one in found.values():
-        app.say(f"{item_ref(one.item)}  {title_of(one.title)}  is out of the trash")
-
-
-def _deleted(act: str, versions: int) -> str:
-    verb = act if act in ("erased", "cleaned") else RETRACTED
-    return f"{verb}, {count(versions, 'version')} deleted here" if versions or verb == RETRACTED else verb
-
-
-def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> None:
-    if done.archived:
-        name_archived(app, [done.id], is_erased=erase)
-    else:
-        app.say(f"{item_ref(done.id)}  {_deleted(done.act, done.versions)}")
-    if done.moved_to is not None:
-        app.note(f"its new item stays; to retract that too: {typed(f'retract {item_ref(done.moved_to)}')}")
-    name_former_readers(app, done.former_readers)
-    notes = () if was_asked else done.warnings if done.archived and not erase else done.notes
-    for line in (*map(harmless, notes), *attachment_lines(done.attachments)):
-        app.note(line)
-
-
-def _print_several(app: App, done: RetractSummary, *, erase: bool, was_asked: bool) -> None:
-    gone = [one for one in done.items if not one.archived]
-    if gone:
-        acts, versions = {one.act for one in gone}, sum(one.versions for one in done.items)
-        acts = {"cleaned"} if "cleaned" in acts else acts
-        app.say(f"{count(len(gone), 'item')} {_deleted(acts.pop() if len(acts) == 1 else '', versions)}")
-    elif not done.items:
-        app.say("nothing was erased" if done.warnings else "nothing was found")
-    for line in hit_lines(replace(done, items=()) if was_asked else done):
-        app.note(line)
-    name_archived(app, [one.id for one in done.items if one.archived], is_erased=erase)
-    name_former_readers(app, done.former_readers)
-    for one in () if was_asked else done.items if erase else gone:
-        for note in one.notes:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {harmless(note)}".lstrip())
-    for line in (*attachment_lines(done.attachments), *map(harmless, done.warnings)):
-        app.note(line)
-
-
-def _numbered(app: App, what: str) -> str:
-    """Return the item in a line of the last list if the user typed a line number.
-
-    Raises:
-        Failure: there is no such line, or a file has that name.
-    """
-    if not is_number(what):
-        return what
-    is_file = os.path.lexists(what)
-    try:
-        item = numbered_item(app.home, what)
-    except Failure:
-        if is_file:
-            return what
-        raise
-    if is_file:
-        raise Failure(
-            "ambiguous",
-            f"'{what}' is both a line of the last list and a file here",
-            f"type ./{what} for the file, or the item's reference",
-        )
-    return item
-
-
-def _is_path(app: App, what: str) -> bool:
-    """Tell whether the user means a file or a folder. A name without a slash may also be a reference.
-
-    Raises:
-        Failure: it is both.
-    """
-    if "/" in what or os.sep in what or what in (".", ".."):
-        return True
-    if not os.path.lexists(what):
-        return False
-    if not _REFERENCE.fullmatch(what):
-        return True
-    try:
-        # As an id only: a folder often has a note with its name as the title.
-        app.client.json(ITEM.of("pkn:" + what.removeprefix("pkn:")), ShowOptions(fetch=False))
-    except NotRunning:
-        raise
-    except Failure:
-        return True
-    raise Failure(
-        "ambiguous",
-        f"'{what}' is both an item's reference and a file here",
-        f"type ./{what} for the file, or more of the reference",
-    )
+        restore_items(app, what)

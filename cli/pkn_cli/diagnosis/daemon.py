@@ -23,7 +23,7 @@ def state(status: Status) -> Iterator[Finding]:
         yield Finding(
             "version",
             f"your daemon runs {status.version}, and {installed} is installed",
-            f"{typed('down')}; {typed('up')}",
+            typed("restart"),
         )
     else:
         yield Finding("version", installed)

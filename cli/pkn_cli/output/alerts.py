@@ -26,7 +26,7 @@ def print_alert(app: App, code: str, text: str, step: str, since: int | None) ->
 
 def note_old_daemon(app: App, status: Status) -> None:
     if status.version.startswith(_UNAWARE_RELEASES):
-        app.note(f"your daemon still runs {status.version}; to restart it: {typed('down')}; {typed('up')}")
+        app.note(f"your daemon still runs {status.version}; to restart it: {typed('restart')}")
 
 
 def note_defaults(app: App, status: Status) -> None:

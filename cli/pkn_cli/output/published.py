@@ -56,7 +56,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     if written.audience == "trusted" and written.readers == 0:
         app.note(
             "you trust nobody yet; each person whom you trust or invite later can read it; "
-            f"to keep it to yourself: {typed(f'edit {item_ref(written.item)} --to private')}"
+            f"to keep it to yourself: {typed(f'move {item_ref(written.item)} --to private')}"
         )
 
 

@@ -67,11 +67,11 @@ def standing_lines(item: ItemDetail) -> Iterator[str]:
         if one.waits or one.manages:
             yield _request_words(one, "this" if one.text.is_current or one.waits else one.text.words)
         if one.manages:
-            yield f"{one.signed} of {one.asked} signed; for the names: {typed()} history {ref} --signed"
+            yield f"{one.signed} of {one.asked} signed; for the names: {typed()} signoff list {ref}"
     if any(one.waits for one in standing.requests) and item.id in item.heads:
         # The reference names this very version, in case somebody edits meanwhile.
         exact = ref if len(item.shown) > 1 else f"{ref}@1" if item.id == item.item else item_ref(item.id)
-        yield f"when you have read it: {typed()} comment {exact} --read"
+        yield f"when you have read it: {typed()} signoff sign {exact}"
 
 
 def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
@@ -82,11 +82,11 @@ def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
         if one.shut_out:
             app.advise(f"{ref}  {shut_out_words(one.item, one.shut_out, title_of(one.title))}")
     if any(one.waits for one in requests):
-        app.note(f"a request stays until you sign: {typed('comment ITEM --read')}")
+        app.note(f"a request stays until you sign: {typed('signoff sign ITEM')}")
 
 
 def sharing_advice(item: str) -> str:
-    return f"to send it with the present text: {typed(f'comment {item_ref(item)} --remind --share')}"
+    return f"to send it with the present text: {typed(f'signoff remind {item_ref(item)} --share')}"
 
 
 def shut_out_words(item: str, people: Sequence[Contributor], title: str = "it") -> str:
@@ -110,10 +110,10 @@ def print_record(app: App, record: SignOffRecord) -> None:
     if request is not None and request.shut_out:
         app.note(shut_out_words(record.item, request.shut_out))
     if request is not None and not (request.ended or request.text.is_current):
-        app.note(f"the text has changed; to ask again: {typed(f'comment {ref} --please-read')}")
+        app.note(f"the text has changed; to ask again: {typed(f'signoff request {ref}')}")
     for one in record.requests:
         if request is not None and one.id != request.id:
-            command = typed(f"history {ref} --signed --request {item_ref(one.id)}")
+            command = typed(f"signoff list {ref} --request {item_ref(one.id)}")
             app.note(f"for {one.text.words}, asked by {_name(one.asker)}, {moment(one.time)}: {command}")
 
 

@@ -18,6 +18,15 @@ from pkn_system import system
 
 PROGRAM = ContextVar("PROGRAM", default="pkn")
 """The way in which the user of this request calls `pkn`, perhaps with `--home`."""
+KNOWS_VERBS = ContextVar("KNOWS_VERBS", default=True)
+"""False for a request of `pkn` 0.6.0 or earlier, which needs the old spellings."""
+_OLD_SPELLINGS = {
+    "{pkn} move": "{pkn} edit",
+    "{pkn} trash add": "{pkn} retract --trash",
+    "{pkn} trash restore": "{pkn} retract --undo",
+    "{pkn} erase": "{pkn} retract --erase",
+    "{pkn} restart": "{pkn} down`, then `{pkn} up",
+}
 WORDS: Mapping[Step, str] = {
     Step.LIST_OWN_ITEMS: "`{pkn} list --mine` shows what you published",
     Step.FILTER_ITEMS: "`{pkn} list {filters}` lists all items that the filters match",
@@ -32,15 +41,18 @@ WORDS: Mapping[Step, str] = {
     Step.COMMENT: "`{pkn} comment {item}` comments on it",
     Step.GET_CONTENT: "`{pkn} get {item}` fetches it if a peer has it",
     Step.RETRACT_ITEM: "`{pkn} retract {item}` takes it back",
+    Step.TRASH_ITEM: "`{pkn} trash add {item}` puts it into the trash",
+    Step.RESTORE_ITEM: "`{pkn} trash restore {item}` brings it back",
+    Step.ERASE_ITEM: "`{pkn} erase {item} --others` erases it for good",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
-    Step.CHANGE_READERS: "`{pkn} edit {item} --to AUDIENCE` changes who reads it",
-    Step.MAKE_PRIVATE: "`pkn edit {item} --to private` takes it back",
+    Step.CHANGE_READERS: "`{pkn} move {item} --to AUDIENCE` changes who reads it",
+    Step.MAKE_PRIVATE: "`{pkn} move {item} --to private` takes it back",
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
     Step.EDIT_AS_FILE: "`{pkn} edit {item} --kind file FILE` replaces the text with the file",
     Step.REPLACE_PAGE: "`{pkn} publish {url} --to {audience} --replace-page` takes the new one",
-    Step.SHARE_ITEM: "`{pkn} edit {item} --to {audience}` shares it, with its pictures",
+    Step.SHARE_ITEM: "`{pkn} move {item} --to {audience}` shares it, with its pictures",
     Step.IMPORT_FOR: "`{pkn} import {file} --to {audience} --yes` shares it",
     Step.VERIFY: "`{pkn} verify` checks everything else",
     Step.LIST_PEOPLE: "`{pkn} people` shows whom this machine knows",
@@ -76,7 +88,7 @@ WORDS: Mapping[Step, str] = {
     Step.START: "start it with `{pkn} up`",
     Step.CHOOSE_NAME: "choose one with `{pkn} up --name NAME`",
     Step.STOP: "`{pkn} down` stops it",
-    Step.RESTART: "type `{pkn} down`, then `{pkn} up`",
+    Step.RESTART: "type `{pkn} restart`",
     Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
     Step.SHOW_WORDS: "`{pkn} identity recovery-words` shows them",
     Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",
@@ -112,7 +124,10 @@ def _command(next_step: NextStep) -> str:
         facts = {"filters": " ".join(_options(next_step.facts))}
     if next_step.step is Step.REPAIR:
         facts["installed"] = _program()
-    return WORDS[next_step.step].format(**facts, pkn=PROGRAM.get())
+    words = WORDS[next_step.step]
+    for new, old in () if KNOWS_VERBS.get() else _OLD_SPELLINGS.items():
+        words = words.replace(new, old)
+    return words.format(**facts, pkn=PROGRAM.get())
 
 
 def _options(filters: Mapping[str, str]) -> Iterator[str]:

@@ -82,7 +82,7 @@ from pknd.library.reading.recordings import Playable, playables, with_recordings
 from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
-from pknd.library.references import exact_ref, find_item, find_record, is_old_id
+from pknd.library.references import exact_ref, find_item, find_record, is_old_id, ref_in_trash
 from pknd.library.remarks.comment_pages import page_with
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
@@ -346,6 +346,9 @@ class Items:
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self.deleting.several(request)
+
+    async def ref_in_trash(self, ref: str) -> str:
+        return await self._env.store.read(lambda db: ref_in_trash(db, ref))
 
     async def listed(self, wanted: ListFilter, *, with_folders: bool = True) -> ItemList:
         """List items. Without `with_folders`, the trash lacks those that went there with a folder."""

@@ -60,8 +60,19 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
             return held
         title, version = split_version(typed)
         if version is None or (held := _with_title(db, title)) is None:
+            # Only a hint: a script that edits by title must not bring back a trashed page.
+            if trashed := titled(db, " ".join(title.split()), trashed=True):
+                step = NextStep(Step.RESTORE_ITEM, {"item": title})
+                candidates = tuple(_namesake(db, page) for page in trashed[:_MOST_CANDIDATES])
+                raise DomainError(error.code, f"{title!r} is in the trash", step, candidates) from None
             raise
         return _numbered(db, held, _number_of(version, typed, title))
+
+
+def ref_in_trash(db: sqlite3.Connection, typed: str) -> str:
+    """Turn the title of an item in the trash into its id. Anything else stays as it was typed."""
+    held = _with_title(db, typed, trashed=True)
+    return typed if held is None else cid_text(held.record.item_id)
 
 
 def exact_ref(version: Record) -> str:
@@ -98,10 +109,10 @@ def check_certain(db: sqlite3.Connection, typed: str) -> None:
         )
 
 
-def _with_title(db: sqlite3.Connection, typed: str) -> Held | None:
+def _with_title(db: sqlite3.Connection, typed: str, *, trashed: bool = False) -> Held | None:
     # Nobody can take the place of a missing item by a title that is its id.
     is_id = without_address(typed).strip().lower().startswith((_BEGINNING, "pkn:"))
-    found = [] if is_id else titled(db, " ".join(typed.split()))
+    found = [] if is_id else titled(db, " ".join(typed.split()), trashed=trashed)
     if len(found) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,

@@ -55,6 +55,8 @@ class ErrorCode(StrEnum):
 
 PROGRAM_HEADER = "Pkn-Program"
 """In any request: how the user calls `pkn`, percent-encoded. Commands in advice begin with it."""
+VERBS_HEADER = "Pkn-Verbs"
+"""In any request: advice may name `pkn move`, `trash`, `erase` and `restart`, which 0.6.0 lacks."""
 PROBLEMS_HEADER = "Pkn-Problems"
 """In any reply: what the user has to know whatever they asked for, percent-encoded and joined by spaces."""
 

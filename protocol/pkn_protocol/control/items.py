@@ -515,12 +515,14 @@ class ShowOptions:
 
     `page` 1 has the newest 50 comments and backlinks, and 2 the next. Comments of other pages complete the
     threads, and page 1 has the waiting suggestions. Page 0 has all comments, and the backlinks of page 1.
+    `trash`: look for a title in the trash first.
     """
 
     fetch: bool = True
     hidden: bool = True
     timeout_ms: int = between(1, MOST_WAIT_MS, 5_000)
     page: int = between(0, MOST_PAGES, 0)
+    trash: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,6 +29,9 @@ class Step(StrEnum):
     COMMENT = "comment"  # comment on `item`
     GET_CONTENT = "get-content"  # fetch the content of `item` from peers
     RETRACT_ITEM = "retract-item"  # take back `item` with all its versions
+    TRASH_ITEM = "trash-item"  # put `item` into its team's trash
+    RESTORE_ITEM = "restore-item"  # bring `item` back from the trash
+    ERASE_ITEM = "erase-item"  # erase other people's `item`, as an admin
     PUBLISH_ANYWAY = "publish-anyway"  # share a text with a key or password, or keep it private
     CHOOSE_READERS = "choose-readers"  # publish it again, and name its audience
     CHANGE_READERS = "change-readers"  # give the own `item` other readers

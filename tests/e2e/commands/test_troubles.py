@@ -101,7 +101,7 @@ def test_a_renamed_folder_is_a_fault_and_an_unplugged_one_is_not(anna, tmp_path,
 def test_a_replaced_program_is_told(anna, tmp_path, monkeypatch):
     (tmp_path / "version.py").touch()
     monkeypatch.setattr(version, "__file__", str(tmp_path / "version.py"))
-    assert "pkn down" in told(anna, "version")["next"]
+    assert "pkn restart" in told(anna, "version")["next"]
 
 
 def test_a_backup_without_its_python_says_so(anna, tmp_path, monkeypatch):

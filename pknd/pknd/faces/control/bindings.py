@@ -140,7 +140,7 @@ def _items(router: Router, to: Services) -> None:
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
         detail = await to.library.items.show(
-            ref,
+            await to.library.items.ref_in_trash(ref) if asked.trash else ref,
             fetch=asked.fetch,
             timeout_s=_seconds(asked),
             hidden=asked.hidden,

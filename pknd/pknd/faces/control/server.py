@@ -12,14 +12,14 @@ from urllib.parse import quote, unquote
 
 from aiohttp import web
 
-from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, ErrorBody, ErrorCode
+from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorBody, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pkn_system.home import SOCKET_LOOK_SECONDS
 from pkn_system.interface import ControlListener
 from pknd.base import log
-from pknd.base.advice import PROGRAM, in_words
+from pknd.base.advice import KNOWS_VERBS, PROGRAM, in_words
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.faces.control.acts import Acts
@@ -153,4 +153,5 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
         return response
     request[_ADMITTED] = listener
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
+    KNOWS_VERBS.set(VERBS_HEADER in request.headers)
     return await handler(request)

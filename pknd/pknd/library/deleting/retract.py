@@ -12,7 +12,7 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.references import split_version
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import (
     AttachmentOutcome,
     FormerReader,
@@ -352,12 +352,11 @@ def _instead_of_retracting(held: Held, view: PeopleView, state: ItemState) -> Ne
     if name_in(held.record.audience or "") is None:
         return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
     # Blocking a colleague would hide all their work for the circle.
+    item = {"item": cid_text(state.item if held.record.is_item else held.record.id)}
     if is_admin(state, view):
-        trash = "put it into the trash with --trash, or " if held.record.is_item else ""
-        return f"as an admin you can {trash}erase it with --erase --others"
-    return (
-        "put it into the trash with --trash" if held.record.kind == "page" else "ask its author or an admin"
-    )
+        trash = "put it into the trash, or " if held.record.is_item else ""
+        return Notice(f"as an admin you can {trash}erase it", NextStep(Step.ERASE_ITEM, item))
+    return NextStep(Step.TRASH_ITEM, item) if held.record.kind == "page" else "ask its author or an admin"
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:

@@ -24,6 +24,7 @@ WAYS: Mapping[Step, Way] = {
     Step.MERGE_VERSIONS: Way("Merge its versions", "/items/{item}/merge"),
     Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
     Step.RETRACT_ITEM: Way("Open it, to delete it", "/items/{item}"),
+    Step.TRASH_ITEM: Way("Open it, to put it into the trash", "/items/{item}"),
     Step.RESTORE_VERSION: Way("See its versions", "/items/{item}/history"),
     Step.SUGGEST_CHANGE: Way("Suggest a change", "/items/{item}/suggest"),
     Step.CUT_ITEM: Way("Make a copy", "/items/{item}/cut"),

@@ -14,12 +14,18 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.targets import former_names, name_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
 from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.settings import OWNER_SQL
 
 NAMED = "item_name CROSS JOIN record ON record.rowid = item_name.record"
 PRESENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
 """SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
 MOST_NAMESAKES = 2000
 """Versions of one name that are compared. Each folder may have its README."""
+_IN_TRASH = (
+    "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
+    f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
+    f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})))"
+)
 _PATH = (
     "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
     " || item_name.name"
@@ -59,10 +65,11 @@ def folder_key(path: str | None) -> str:
     return name_key((path or "").rstrip("/") + "/")
 
 
-def titled(db: sqlite3.Connection, title: str) -> list[Held]:
+def titled(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[Held]:
     """List known people's items that have a title now. Letter case counts only to tell them apart."""
+    wanted = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {NAMED} WHERE name = ? AND {VISIBLE} AND {BY_KNOWN}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM {NAMED} WHERE name = ? AND {wanted}"  # noqa: S608
         " ORDER BY time, id LIMIT ?",
         (name_key(title), MOST_NAMESAKES),
     )

@@ -1,0 +1,44 @@
+"""`pkn restart`."""
+
+from __future__ import annotations
+
+from pkn_cli.command import command
+from pkn_cli.context import App
+from pkn_cli.failures import Failure, NotRunning, Starting
+from pkn_cli.last_start import last_options, running_options
+from pkn_cli.output.foreign import harmless
+from pkn_cli.service.calls import call
+from pkn_cli.service.manager import system_unit_of
+from pkn_cli.starting import is_new, restart_system_unit, start_daemon, stop_daemon
+from pkn_protocol.control.status import Status
+
+
+@command("restart", prints="the version and address of your daemon.", examples=["pkn restart"])
+def restart(app: App) -> None:
+    """Stop your daemon, and start it again.
+
+    It keeps its --listen and --no-mdns, unless pkn config set has replaced them. Without these, an installed
+    service starts it. A stopped daemon starts as it did the last time.
+    """
+    try:
+        options, stopped = running_options(app), True
+    except NotRunning as failure:
+        if isinstance(failure, Starting) or is_new(app.home):
+            raise
+        options, stopped = last_options(app, for_up=True), False
+    if (unit := system_unit_of(app.home)) and (not stopped or _is_active(unit.stem)):
+        reply, started = restart_system_unit(app, unit.stem), True
+    else:
+        stop_daemon(app)
+        reply, started = start_daemon(app, options)
+    status = app.result(Status, {**reply, "stopped": stopped, "started": started})
+    where = ", ".join(status.listen) or "no address"
+    app.say(harmless(f"pknd {status.version} has {'re' * stopped}started, and listens on {where}"))
+
+
+def _is_active(unit: str) -> bool:
+    try:
+        call("systemctl", "is-active", unit)
+    except Failure:
+        return False
+    return True

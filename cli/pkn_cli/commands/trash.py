@@ -1,0 +1,77 @@
+"""`pkn trash`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from pkn_cli import options
+from pkn_cli.command import DefaultGroup
+from pkn_cli.commands.list_ import DEFAULT_LIMIT, MAX_ITEMS, show_trash
+from pkn_cli.context import App
+from pkn_cli.failures import Failure
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
+from pkn_cli.retracting import delete_items, selection_options, typed_item
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EDIT, ITEM, EditRequest, ItemDetail, ShowOptions
+from pkn_protocol.control.work import RetractRequest
+
+
+@click.group("trash", cls=DefaultGroup, default="list")
+def trash() -> None:
+    """Put a team's items into the trash, or restore them.
+
+    The trash keeps history and comments, and never empties itself. pkn erase deletes an item for good.
+    """
+
+
+@trash.command("add", prints="the reference of each item.", examples=["pkn trash add Tunnel"])
+@selection_options
+def add(app: App, what: tuple[str, ...], **given: Any) -> None:
+    """Put a team's items into the trash.
+
+    Writers trash pages and their own items, and admins anything. PATH is a file or folder on your disk, and
+    stands for the items that came from it.
+    """
+    delete_items(app, what, RetractRequest(archive=False, trash=True, **given), yes=True)
+
+
+@trash.command(
+    "list", prints="a table: reference, title, team, time and person.", examples=["pkn trash list"]
+)
+@options.team()
+@options.limit(DEFAULT_LIMIT, MAX_ITEMS)
+def list_trash(app: App, circle: str | None, limit: int) -> None:
+    """List the items in the trash, the latest first."""
+    show_trash(app, circle, limit)
+
+
+@trash.command("restore", prints="each item's reference and title.", examples=["pkn trash restore Tunnel"])
+@click.argument("trashed", nargs=-1, required=True, metavar="ITEM...")
+def restore(app: App, trashed: tuple[str, ...]) -> None:
+    """Bring items back from the trash, by reference or title."""
+    restore_items(app, trashed)
+
+
+def restore_items(app: App, items: tuple[str, ...]) -> None:
+    found = {page.item: page for page in (_find_trashed(app, typed_item(app, item)) for item in items)}
+    replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in found]
+    if app.json:
+        app.print_json({"items": replies})
+        return
+    for page in found.values():
+        app.say(f"{item_ref(page.item)}  {title_of(page.title)}  is out of the trash")
+
+
+def _find_trashed(app: App, item: str) -> ItemDetail:
+    try:
+        page = app.client.call(ITEM.of(item), ShowOptions(fetch=False, trash=True))
+    except Failure as failure:
+        if not failure.is_unknown_key("trash"):
+            raise
+        page = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
+    if page.trashed is None:
+        raise Failure(ErrorCode.CONFLICT, f"{title_of(page.title)!r} is not in the trash")
+    return page
