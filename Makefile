@@ -21,7 +21,7 @@ ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/t
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows installer mutants check bench lock docs clean
+.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows dist installer mutants check bench lock docs clean
 
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
@@ -82,6 +82,12 @@ test-long-installs: bytecode
 
 test-windows: bytecode
 	$(BIN)/python -m tests.windows $(ARGS)
+
+# uv builds the wheel from the source archive, which shows that the archive is complete.
+dist: $(STAMP)
+	rm -f dist/pknd-*.whl dist/pknd-*.tar.gz
+	PKN_REQUIRE_EDITOR=1 $(BIN)/uv build --no-build-isolation --python $(VENV)
+	$(BIN)/twine check --strict dist/pknd-*.whl dist/pknd-*.tar.gz
 
 installer: $(STAMP)
 	$(BIN)/python -m tools.installer $(ARGS)

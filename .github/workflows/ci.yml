@@ -25,7 +25,7 @@ jobs:
     needs: linux
     uses: ./.github/workflows/linux.yml
     with:
-      run: apt-get update -q && apt-get install -y -q nsis && make installer && .venv/bin/uv build
+      run: apt-get update -q && apt-get install -y -q nsis && make installer dist
 
   # docs/systems.md says what has been tried on these.
   other-systems:

@@ -11,6 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.wheel import wheel
+
+__all__ = ["wheel"]
+
 ROOT = Path(__file__).resolve().parents[2]
 
 # What is another at every run: keys, ids, fingerprints, ports, times, sizes of a database.
@@ -39,7 +43,7 @@ def lines_of(text: str) -> list[list[str]]:
     return [sorted(line.replace(",", " ").split()) for line in text.splitlines()]
 
 
-def taken_again(page: str) -> str:
+def taken_again(page: str, python: str = sys.executable) -> str:
     """What the tour prints now; on a loopback of its own where that can be had, for mDNS finds everybody."""
     program = "import runpy, sys; sys.stdout.write(runpy.run_path(sys.argv[1])['page_part'](sys.argv[2]))"
     alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -47,7 +51,7 @@ def taken_again(page: str) -> str:
     if not there or subprocess.run([*alone, "true"], capture_output=True, timeout=20, check=False).returncode:
         alone = []
     done = subprocess.run(
-        [*alone, sys.executable, "-c", program, str(ROOT / "tools/docs/tour.py"), page],
+        [*alone, python, "-c", program, str(ROOT / "tools/docs/tour.py"), page],
         stdout=subprocess.PIPE,
         text=True,
         timeout=110,
@@ -56,8 +60,25 @@ def taken_again(page: str) -> str:
     return done.stdout
 
 
+def shown_in(page: str) -> str:
+    tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
+    return (ROOT / page).read_text("utf-8").partition(tour["BEGIN"])[2].partition(tour["END"])[0].strip()
+
+
 @pytest.mark.parametrize("page", ["README.md", pytest.param("docs/terminal.md", marks=pytest.mark.slow)])
 def test_the_tour_prints_what_its_page_shows(page: str) -> None:
-    tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
-    shown = (ROOT / page).read_text("utf-8").partition(tour["BEGIN"])[2].partition(tour["END"])[0]
-    assert lines_of(shown.strip()) == lines_of(taken_again(page).strip())
+    assert lines_of(shown_in(page)) == lines_of(taken_again(page).strip())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("source", ["wheel", "git"])
+def test_an_installation_outside_the_checkout_plays_the_tour(source, request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    if source == "git":
+        subprocess.run(["git", "clone", "--quiet", ROOT, "clone"], check=True)
+    package = request.getfixturevalue("wheel") if source == "wheel" else f"git+{tmp_path.as_uri()}/clone"
+    uv, python = Path(sys.executable).with_name("uv"), str(tmp_path / ".venv/bin/python")
+    subprocess.run([uv, "venv", "--python", sys.executable], check=True)
+    subprocess.run([uv, "pip", "install", "--compile-bytecode", "--python", python, package], check=True)
+    assert lines_of(shown_in("README.md")) == lines_of(taken_again("README.md", python).strip())

@@ -1,7 +1,8 @@
 """Check of the licences of all that is installed with pkn: `python -m tests.packaging.licences`.
 
 pkn is under Apache-2.0, and a GPL dependency would put each bundle of it under the GPL.
-A licence that this check does not know is refused too.
+A licence that this check does not know is refused too. The libraries inside a wheel count as far as
+its SBOM states their licences.
 """
 
 from __future__ import annotations
@@ -18,15 +19,34 @@ from packaging.requirements import Requirement
 
 _GPL = re.compile(r"\bA?GPL|GNU (Affero )?General Public", re.IGNORECASE)
 _ALLOWED = re.compile(
-    r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain)"
+    r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain"
+    r"|Unicode-|BSL-1\.0|IJG|CNRI-Python)"
 )
 _UNSTATED = {("tokenizers", "1.0.0"): "Apache-2.0"}
 """Wheels whose metadata lack the licence. This one has it in its SBOM, as 0.23 did in its metadata."""
+_ALLOWED_PARTS = {"mmdr/merman-elk-layered": "EPL-2.0"}
+"""Bundled libraries that are allowed by name. The EPL covers its own files, and pkn changes none."""
 
 
 def refusals(requirements: Iterable[str]) -> list[str]:
     """Name each direct or indirect dependency whose licence is not allowed."""
-    return _refused({package.name: _licence(package) for package in _dependencies(requirements)})
+    stated: dict[str, str] = {}
+    for package in _dependencies(requirements):
+        stated |= {package.name: _licence(package), **dict(_bundled(package))}
+    return _refused(stated)
+
+
+def _bundled(package: Distribution) -> Iterator[tuple[str, str]]:
+    """List the parts in a wheel's CycloneDX files. Pillow's "optional" parts include some that it lacks."""
+    for file in package.files or ():
+        if file.parent.name == "sboms" and file.suffix == ".json":
+            for part in json.loads(file.read_text("utf-8")).get("components", ()):
+                names = [
+                    entry.get("expression") or entry["license"].get("id") or entry["license"]["name"]
+                    for entry in part.get("licenses", ())
+                ]
+                if names and part.get("scope", "required") == "required":
+                    yield f"{package.name}/{part['name']}", " AND ".join(names)
 
 
 def npm_refusals(lock: Path) -> list[str]:
@@ -45,13 +65,14 @@ def _refused(stated: dict[str, str]) -> list[str]:
     return [
         f'{name} has the licence "{licence}"; use a library under a permissive licence, the MPL or the LGPL'
         for name, licence in sorted(stated.items())
-        if not _is_allowed(licence)
+        if not _is_allowed(licence) and _ALLOWED_PARTS.get(name) != licence
     ]
 
 
 def _is_allowed(licence: str) -> bool:
-    choices = [licence] if " AND " in licence else licence.split(" OR ")
-    return any(_ALLOWED.search(choice) and not _GPL.search(choice) for choice in choices)
+    if " AND " in licence:
+        return not _GPL.search(licence) and all(map(_is_allowed, licence.split(" AND ")))
+    return any(_ALLOWED.search(choice) and not _GPL.search(choice) for choice in licence.split(" OR "))
 
 
 def _licence(package: Distribution) -> str:

@@ -60,3 +60,11 @@ def test_without_npms_packages_the_doctor_says_why(tmp_path):
             npm_config_fetch_retries="0",
         )
     assert said.startswith("Markdown only, because `npm ci` failed with ECONNREFUSED")
+
+
+def test_a_release_is_not_built_without_the_editor(tmp_path):
+    env = {**os.environ, "PATH": "", "PKN_REQUIRE_EDITOR": "1"}
+    build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", tmp_path]
+    done = subprocess.run(build, cwd=REPOSITORY, env=env, capture_output=True, text=True)
+    assert done.returncode and "the visual editor is missing: npm was not found" in done.stderr
+    assert not list(tmp_path.iterdir())

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tomllib
+from importlib.metadata import distributions
 from pathlib import Path
 
 import pytest
@@ -79,6 +81,12 @@ def _pythons() -> list[str]:
 @pytest.mark.timeout(600)
 def test_an_installation_needs_no_compiler(wheel: Path, tmp_path: Path) -> None:
     _install_and_use(sys.executable, wheel, tmp_path)
+
+
+def test_the_description_has_no_relative_link(wheel: Path) -> None:
+    [package] = distributions(path=[str(wheel)])
+    text = package.metadata["Description"]
+    assert "pkn up" in text and not re.findall(r"\]\((?!https://).*|^\[.*\]: .*|<(?:a|img) .*", text, re.M)
 
 
 @pytest.mark.long

@@ -17,6 +17,7 @@ from tests.packaging.licences import npm_refusals, refusals
         ("License-Expression: AGPL-3.0-only", True),
         ("License-Expression: (MIT OR ISC) AND GPL-3.0-only", True),
         ("Classifier: License :: OSI Approved :: GNU General Public License v3 (GPLv3)", True),
+        ("License-Expression: MIT AND EPL-2.0", True),
         ("License: GPLv2+", True),
         ("Summary: states no licence", True),
         ("License-Expression: LGPL-2.1-or-later", False),
@@ -36,6 +37,13 @@ def test_the_licence_of_an_indirect_dependency_counts(
     monkeypatch.syspath_prepend(tmp_path)
     assert refusals(["outer"]) == []
     assert [line.split()[0] for line in refusals(["outer[all]"])] == (["inner"] if is_refused else [])
+
+
+def test_the_parts_of_a_wheel_count_and_the_epl_is_allowed_only_by_name(monkeypatch):
+    pytest.importorskip("mmdr")
+    assert refusals(["mmdr"]) == []
+    monkeypatch.setattr("tests.packaging.licences._ALLOWED_PARTS", {})
+    assert [line.split()[0] for line in refusals(["mmdr"])] == ["mmdr/merman-elk-layered"]
 
 
 def test_the_licences_of_the_bundled_scripts_count(tmp_path):

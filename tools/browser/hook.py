@@ -1,6 +1,7 @@
 """The step of a wheel's build that bundles the visual editor, with the packages of package-lock.json.
 
 If that fails, the wheel has the Markdown editor alone. start.py and `pkn doctor` read the reason in a file.
+With PKN_REQUIRE_EDITOR, which `make dist` sets, the build fails instead.
 """
 
 from __future__ import annotations
@@ -48,6 +49,8 @@ class EditorHook(BuildHookInterface[Any]):
         if failure := _npm(work, "ci", "--omit=dev", "--ignore-scripts", "--no-audit") or _npm(
             work, "run", "build"
         ):
+            if os.environ.get("PKN_REQUIRE_EDITOR"):
+                self.app.abort(f"the visual editor is missing: {failure}")
             self.app.display_warning(f"pkn is built without its visual editor: {failure}")
             shutil.rmtree(built, ignore_errors=True)
             built.mkdir()
