@@ -79,7 +79,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     for _ in range(2):
         assert f"Bruno asks you to read Safety rules by {DAY}: New masks." in do(chiara, "news")
     assert "to read 1 request" in do(chiara, "status")
-    assert "@1 --read" in do(chiara, "show", item)
+    assert f"signoff sign {item[7:17]}@1" in do(chiara, "show", item)
     assert "signed as read: version 1" in do(chiara, "comment", item, "--read")
     assert waiting(chiara) == [] and "unchanged" in do(chiara, "comment", item, "--read")
     assert "only the asker and the admins" in chiara.run("history", item, "--signed").stderr
@@ -207,7 +207,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         assert (waiting(dario), waiting(elif_)) == (["Safety rules"], [])
         assert "Elif joined without the past" in do(anna, "news")
         assert "approved versions 3 and 4" in do(anna, "comment", item, "--approve")
-        assert "--remind --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
+        assert " --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
         do(anna, "comment", item, "--remind", "--share")
         assert waiting(elif_) == ["Safety rules"] and "gate" in elif_.pkn("show", item)["text"]
         assert "qqhidden" in do(anna, "show", item) and "qqhidden" not in do(elif_, "show", item)

@@ -32,5 +32,5 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
         anna.pkn("edit", "Tax", "--first")
         assert "└─ staff/ People (2)\n   ├─ Tax" in anna.run("list", "--tree").stdout
         assert "always comes first" in anna.run("edit", "Welcome", "--after", "staff/").stderr
-        assert "takes only" in anna.run("edit", "staff/", "--title", "T", "--tag", "t").stderr
+        assert "no other change" in anna.run("edit", "staff/", "--title", "T", "--tag", "t").stderr
         assert "cannot be used together" in anna.run("list", "--tree", "--unconfirmed").stderr
