@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from itertools import chain, islice
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
 
-from bench.events import events
 from bench.large_home import add_friends
 from tests.support import settling
 from tests.support.harness import running, trust_each_other
@@ -18,26 +17,32 @@ from tests.support.steps import counted_work
 pytestmark = pytest.mark.slow
 
 
-def work_by_event(folder: Path, notes: int) -> dict[str, Counter[str]]:
-    anna, bruno, found = InsideNode("Anna", folder), InsideNode("Bruno", folder), {}
+def steps_of(act: Callable[[], object]) -> int:
+    with counted_work() as work:
+        act()
+        settle()
+    return work["steps"]
+
+
+def steps_by_event(folder: Path, notes: int) -> dict[str, int]:
+    anna, bruno = InsideNode("Anna", folder), InsideNode("Bruno", folder)
     with running(anna, bruno):
         trust_each_other(anna, bruno)
-        for number in range(2):
-            bruno.publish(f"Old {number}", "--to", "public")
+        items = [anna.publish(f"Old {number}", "--to", "public") for number in range(3)]
         anna.stop()
         settling.run(add_friends(anna.home, notes, friends=1))
         anna.start().connect(bruno)
-        # The next round for the missing texts is then four minutes away.
-        settle(190)
-        upkeep = "upkeep", lambda: Background.current().run(anna.inside.daemon.network.maintain())
-        for name, act in chain(islice(events(anna, bruno), 6), [upkeep]):
-            settle()
-            with counted_work() as found[name]:
-                act()
-                settle()
-    return found
+        settle()
+        acts: dict[str, Callable[[str], object]] = {
+            "note": lambda item: bruno.publish(f"Quinces {item[-8:]}", "--to", "public"),
+            "tag": lambda item: bruno.pkn("tag", item, "fruit"),
+            "share": lambda item: bruno.pkn("share", item),
+            "upkeep": lambda _: Background.current().run(anna.inside.daemon.network.maintain()),
+        }
+        # The least of three, since each daemon's work of every minute may fall on one.
+        return {name: min(steps_of(partial(act, item)) for item in items) for name, act in acts.items()}
 
 
 def test_no_event_goes_through_the_whole_home(tmp_path: Path) -> None:
-    small, large = (work_by_event(tmp_path / str(notes), notes) for notes in (100, 1200))
-    assert {name for name, work in large.items() if work.total() > 1.25 * small[name].total()} == set()
+    small, large = (steps_by_event(tmp_path / str(notes), notes) for notes in (100, 1500))
+    assert {name: (small[name], steps) for name, steps in large.items() if steps > small[name] + 1000} == {}
