@@ -247,9 +247,9 @@ def team_link(admin: Person) -> str:
 
 
 def holds(person: Person, item: str) -> bool:
-    """Tell whether an item is among the newest on somebody's machine."""
+    """Tell whether an item, given by its id or short reference, is among a person's newest."""
     items = person.asked("list")["items"]
-    return isinstance(items, list) and any(one["item"] == item for one in items)
+    return isinstance(items, list) and any(item in listed["item"] for listed in items)
 
 
 def finds_kingfisher(person: Person) -> bool:
