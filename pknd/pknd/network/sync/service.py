@@ -25,7 +25,7 @@ from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pknd.base import log
 from pknd.base.listeners import Listeners
-from pknd.base.tasks import Tasks, note_failure
+from pknd.base.tasks import Tasks, kept_up, note_failure
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
@@ -158,6 +158,8 @@ class Sync:
         taken = await self._intake.take(blocks, wanted.__contains__, partial(may_bring, view, packer))
         if packer != view.me and await self._grants.open_stored(packer):
             taken.people_changed = True
+        # The file's next records are judged by these vouches, and nothing would bring them again.
+        taken.people_changed |= _has_vouch(taken)
         await self._note_people(taken)
         self.announce(taken.added)
         await self._tell_arrival(taken, None)
@@ -479,6 +481,7 @@ class Sync:
     def _not_stored(self, effect: e.StoreBatch, error: Exception) -> None:
         """As when the disk is full: a comparison after a while brings what was not kept."""
         log.failure("sync.not_stored", error, records=len(effect.blocks))
+        note_failure("receiving", error)
         self._answer(effect, e.NotStored())
 
     async def _tell_arrival(self, taken: Taken, connection: Connection | None) -> None:
@@ -489,7 +492,7 @@ class Sync:
         if taken.people_changed:
             await self._people.refresh()
             await self.people_changed()
-        elif any(record.kind == "vouch" for record in taken.cited):
+        elif _has_vouch(taken):
             self._vouched.set()
 
     async def _follow_vouches(self) -> None:
@@ -499,7 +502,8 @@ class Sync:
             for _ in range(_MOST_GAPS):
                 if not await self._vouched.wait(0, gather=_BURST_GAP_S):
                     break
-            await self._note_people(Taken(people_changed=True))
+            # Nothing else would repeat this, and a withdrawn vouch would count on.
+            await kept_up("trust", partial(self._note_people, Taken(people_changed=True)))
 
     def _note_removals(self, records: Sequence[Record]) -> None:
         robbed = {one.author for one in records if isinstance(one.body, DeviceRetraction)}
@@ -633,3 +637,7 @@ def _outcome(taken: Taken) -> Stored:
         unknown=tuple(taken.unknown),
         fault=taken.fault,
     )
+
+
+def _has_vouch(taken: Taken) -> bool:
+    return any(record.kind == "vouch" for record in taken.cited)
