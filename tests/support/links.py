@@ -73,6 +73,14 @@ def on_disk(person: Inside, words: bytes) -> bool:
     return bool(files_with(person.folder, words))
 
 
+async def await_shared_pass(words: bytes, *people: Inside) -> None:
+    """Let time pass, up to the hour in which other people's deletions leave the disk."""
+    for _ in range(60):
+        if not any(on_disk(person, words) for person in people):
+            return
+        await settle(60)
+
+
 async def dial(one: Daemon, other: Daemon) -> Connection:
     return await one.network.channel.dial("127.0.0.1", other.network.channel.port)
 

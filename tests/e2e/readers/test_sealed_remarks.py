@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import Cid, did_key, short_id
 from pknd.daemon import Daemon
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside
-from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.links import Tap, await_shared_pass, dial, in_step, on_disk
 from tests.support.settling import settle
 from tests.support.titles import titles
 
@@ -148,6 +148,8 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
                 == await comments(dora, note)
                 == {("Chiara", REPLY)}
             )
+            assert not on_disk(bruno, CHANGED.encode())
+            await await_shared_pass(CHANGED.encode(), anna, chiara, dora)
             for reader in (anna, bruno, chiara, dora):
                 for text in (WORDS, CHANGED):
                     assert not on_disk(reader, text.encode())

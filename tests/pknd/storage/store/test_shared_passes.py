@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.storage.backup.create import _snapshot
 from pknd.storage.home import open_home
@@ -19,6 +20,7 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.disk import files_with
 from tests.support.empty_store import copy_database
+from tests.support.links import await_shared_pass
 from tests.support.machines import write
 from tests.support.people import NOW, Person
 from tests.support.settling import settle
@@ -35,14 +37,16 @@ async def retract(person: Member, item: str) -> None:
     await settle(1)
 
 
-@pytest.mark.parametrize("cause", ["time", "restart", "own retraction", "team's erasure"])
+@pytest.mark.parametrize("cause", ["time", "restart", "own retraction", "team's erasure", "team's comment"])
 async def test_a_friends_later_deletions_wait_for_one_pass(tmp_path: Path, cause: str) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         first, *later = [
             await write(ann, title) for title in ("quokkaberry", "zanzibarine 1", "zanzibarine 2")
         ]
         own = await write(ben, "Own")
-        await page(ann, "# Door\n\nThe code is xylophonic.")
+        door = await page(ann, "# Door\n\nThe code is xylophonic.")
+        comment = await ann.daemon.library.remarks.comment(door, CommentRequest("Or is it marimbaesque?"))
+        await settle()
         await retract(ann, first)
         assert not files_with(ben.folder, b"quokkaberry")
         for item in later:
@@ -51,15 +55,14 @@ async def test_a_friends_later_deletions_wait_for_one_pass(tmp_path: Path, cause
         assert files_with(ben.folder, WORD)
         assert not files_with(ann.folder, WORD)
         if cause == "time":
-            for _ in range(60):
-                await settle(60)
-                if not files_with(ben.folder, WORD):
-                    break
+            await await_shared_pass(WORD, ben)
         elif cause == "restart":
             await ben.stop()
             await ben.start()
         elif cause == "own retraction":
             await retract(ben, own)
+        elif cause == "team's comment":
+            await retract(ann, comment.id)
         else:
             await erase(ann, "xylophonic")
         await settle(1)

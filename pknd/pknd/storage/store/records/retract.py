@@ -11,7 +11,8 @@ from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
-from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.records.relayed import KIND as RELAYED
+from pkn_protocol.records.relayed import SAID_KINDS, open_relayed
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.former_members import waiting_retraction
@@ -174,13 +175,22 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
         "INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)",
         [(cid, by) for _, cid, _ in rows],
     )
-    # A team's page and its files can be erased by their owner's retraction.
-    is_teams = any(kind in ("page", "file") for _, _, kind in rows) and state_of(db, item).circle is not None
+    # A member erases their own page, file or comment in a team by a retraction.
+    is_teams = retraction is not None and name_in(retraction.record.audience or "") is not None
+    relayed = (_relayed_author(db, cid) for _, cid, kind in rows if kind == RELAYED)
+    # The user's retracted comment leaves this disk only with the relay that carries it.
+    is_own = (me := OWNER.get(db)) == author or me in relayed
     removal = remove_records(db, [rowid for rowid, _, _ in rows])
     if owner:
         forget_sources(db, item)
         forget_copy(db, item)
     if any(kind != RECOVERY for _, _, kind in rows):
         # Recovery records are retracted because newer ones replace them, and hold no text.
-        erasure_needed(db, may_wait=not is_teams and OWNER.get(db) != author)
+        erasure_needed(db, may_wait=not (is_teams or is_own))
     return removal
+
+
+def _relayed_author(db: sqlite3.Connection, relay: Cid) -> AuthorId | None:
+    held = get(db, relay)
+    carried = open_relayed(held.record, is_verified=True) if held else None
+    return carried.remark.author if carried else None
