@@ -31,6 +31,7 @@ from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_pr
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.engine.traces import erase_from_copy
+from pknd.storage.store.errors import BackupFailed
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.kept import can_keep
 from pknd.storage.store.records.lookup import decoded
@@ -146,7 +147,8 @@ def _snapshot(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connecti
                     f"the database {home.database} is damaged, and was not backed up",
                     NextStep(Step.REPAIR, {"home": str(home.folder)}),
                 )
-        erase_from_copy(path)
+        if problem := erase_from_copy(path):
+            raise BackupFailed(home.folder, problem)
         with path.open("rb") as file, contextlib.closing(open_reader(path)) as db:
             yield db, file
 

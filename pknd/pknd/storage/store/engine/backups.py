@@ -113,7 +113,7 @@ def make_backup(
             if problem is None:
                 # A user may restore the copy by hand.
                 note_rollback(copy, Rollback(COPY, as_of=now))
-                erase_from_copy(temporary)
+                problem = erase_from_copy(temporary)
             system.sync_path(temporary)
         go_on()
         if problem is not None:

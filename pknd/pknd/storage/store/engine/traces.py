@@ -7,6 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from pknd.storage.store.engine.page_file import PageFile
+from pknd.storage.store.engine.soundness import problem_of
 
 PAGES = b""
 """Pseudo-CID for deleted data in unused page space."""
@@ -23,15 +24,18 @@ _OLDEST_SCHEMA = 59
 """Earlier databases may have another index. They are copied only before an upgrade, which a pass follows."""
 
 
-def erase_from_copy(path: Path) -> None:
-    """Erase the traces that a sound copy has taken over. No connection to it may write afterwards."""
+def erase_from_copy(path: Path) -> str | None:
+    """Erase the traces that a sound copy has taken over, and return its problem if that has damaged it.
+
+    No connection to it may write afterwards.
+    """
     with closing(sqlite3.connect(path)) as db, db:
         if db.execute("PRAGMA user_version").fetchone()[0] < _OLDEST_SCHEMA:
-            return
+            return None
         if not db.execute(
             "SELECT 1 FROM erasure WHERE cid IN (?, ?, ?)", (PAGES, UNDER_WAY, WAITING)
         ).fetchall():
-            return
+            return None
         # Most backups do not need the code of search.
         from pknd.storage.store.index.index import tidy_now
 
@@ -41,3 +45,5 @@ def erase_from_copy(path: Path) -> None:
         begin = 0
         while begin < pages.size:
             begin = pages.erase_unused(begin)
+    with closing(sqlite3.connect(path)) as db:
+        return problem_of(db)
