@@ -28,12 +28,12 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
 
 
 def running_options(app: App) -> list[str]:
-    """Return the options that hold for the running daemon; none if its service can start it."""
+    """Return the running daemon's --listen, --no-mdns and --web; none if its service can start it."""
     settings = app.client.call(SETTINGS).settings
     given = {entry.key: entry.value for entry in settings if entry.source is SettingSource.COMMAND_LINE}
     if given.keys() <= {"name", "web"} and installed(app.home):
         return []
-    return _as_options(given, for_up=False) + ["--web"] * ("web" in given)
+    return _as_options(given, for_up=True) + ["--web"] * ("web" in given)
 
 
 def _as_options(given: dict[str, str], *, for_up: bool) -> list[str]:

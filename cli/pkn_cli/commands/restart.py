@@ -6,6 +6,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.last_start import last_options, running_options
+from pkn_cli.offline import settings_offline
 from pkn_cli.output.foreign import harmless
 from pkn_cli.service.calls import call
 from pkn_cli.service.manager import system_unit_of
@@ -26,6 +27,8 @@ def restart(app: App) -> None:
         if isinstance(failure, Starting) or is_new(app.home):
             raise
         options, stopped = last_options(app, for_up=True), False
+    # A mistake in the file must not leave the user without a daemon.
+    settings_offline(app, "list")
     if (unit := system_unit_of(app.home)) and (not stopped or _is_active(unit.stem)):
         reply, started = restart_system_unit(app, unit.stem), True
     else:

@@ -86,6 +86,11 @@ def test_a_restart_keeps_the_options_that_no_setting_has_replaced(tmp_path):
         assert after["pid"] != before["pid"] and after["name"] == "Ann"
         assert ann.pkn("config", "get", "listen")["value"] == "127.0.0.1:0"
         assert ann.pkn("config", "get", "mdns")["source"] == "file"
+        (ann.home / "config.toml").write_text('mdns = false\nnaem = "Anna"\n')
+        assert "naem" in ann.run("restart").stderr
+        assert ann.pkn("status")["pid"] == after["pid"]
+        (ann.home / "config.toml").write_text('mdns = false\nname = "Anna"\n')
+        assert ann.pkn("restart")["name"] == "Anna"
     finally:
         ann.pkn("stop")
 
