@@ -66,11 +66,11 @@ def ada(written: Path, tmp_path: Path) -> Node:
 
 
 def state(home: Path) -> dict[str, str]:
-    """What is stored, by digest: all but the log, the lock and the options of the last start."""
+    """What is stored, by digest: all but the log, the lock, and the last start's options and failure."""
     return {
         str(path.relative_to(home)): sha256(path.read_bytes()).hexdigest()
         for path in home.rglob("*")
-        if path.is_file() and path.name not in ("pknd.log", "lock", "last-start.json")
+        if path.is_file() and path.name not in ("pknd.log", "lock", "last-start.json", "pknd.failure")
     }
 
 

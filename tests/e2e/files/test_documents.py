@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import json
 import random
-import re
 import string
 from pathlib import Path
 
@@ -74,7 +74,8 @@ def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
 @pytest.mark.needs("release")
 def test_the_reasons_for_missing_text_outlast_an_upgrade(tmp_path: Path) -> None:
     def told(node: InsideNode | ReleasedNode) -> tuple[list[str], list[str]]:
-        alerts = re.findall(r"missing-text +(.*)", node.run("doctor").stdout)
+        checks = json.loads(node.run("doctor", "--json").stdout)["checks"]
+        alerts = [check["found"] for check in checks if check["check"] == "missing-text"]
         return sorted(alerts), [node.pkn("show", item)["missing_text"] for item in items]
 
     files = {"scan.pdf": pdf(""), "cut.docx": docx("Jam")[:99]}
