@@ -118,6 +118,11 @@ def all_in_words(value: Json) -> Json:
     return [all_in_words(entry) for entry in value] if isinstance(value, list) else value
 
 
+def join_command(invitation: str) -> str:
+    """Word the command for a guest. It runs on their computer, so it has no `--home` of this user."""
+    return f"pkn join {invitation}"
+
+
 def _command(next_step: NextStep) -> str:
     facts = {name: system.shell_word(fact) for name, fact in next_step.facts.items()}
     if next_step.step is Step.FILTER_ITEMS:

@@ -17,6 +17,7 @@ from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
+from pknd.base.advice import join_command
 from pknd.base.errors import DomainError
 from pknd.finding.referrals.enclosures import GATHER_SECONDS, Enclosures
 from pknd.finding.referrals.note_answers import Addressee, NoteAnswers
@@ -114,7 +115,7 @@ class Introductions:
         link = await self._network.invitations.invite(InviteRequest(circle=name))
         text = (
             f"# Connect with {me}\n\nAccept it at the comment that brought this note."
-            f" It works for seven days. With a pkn before 0.7:\n\n    pkn join {link.invitation}"
+            f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
         enclosed = Enclosed(await self._enclosures.sign(text, {}, to.person), introduces=True)
         await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
