@@ -31,7 +31,7 @@ from pknd.social.wiring import SocialWing
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.settings import ACCEPTED_OFFER, OFFERED_TEAM, TEAM_OF_TWO
+from pknd.storage.store.settings import OFFERED_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.invitations import note_team_of_two, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
@@ -129,16 +129,17 @@ class Introductions:
         text = await self._enclosures.received_text(note, offer.author)
         if text is None:
             raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")
-        if (link := self._network.joins.check(text)).kind is not Kind.CIRCLE:
+        if self._network.joins.check(text).kind is not Kind.CIRCLE:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
             terms = _TERMS.format(name, self._social.people.view.name(offer.author)[0])
             raise question(
-                f"{terms} The question's readers see your name and that you accepted.", "nothing was sent"
+                f"{terms} {name} is the team's admin, and can add other people later."
+                " The question's readers see your name and that you accepted.",
+                "nothing was sent",
             )
-        await self._env.store.write(partial(ACCEPTED_OFFER.of(link.pin).put, value=True))
-        joining = await self._network.joins.join(JoinRequest(text))
+        joining = await self._network.joins.join(JoinRequest(text), is_offer=True)
         written = await self._remarks.comment(ref, CommentRequest(request.text or "Accepted.", onward=True))
         if joining.circle is None:
             notice = f"{name}'s computer was not reached yet; pkn keeps trying until the offer expires"

@@ -15,7 +15,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.network.invitations.circles import was_member
+from pknd.network.invitations.circles import is_offered, was_member
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, Attempt, Joining
 from pknd.network.peers.service import join_address
 from pknd.social.circles.consent import following_question
@@ -24,6 +24,7 @@ from pknd.social.circles.shown import shown_circle
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
+from pknd.storage.store.settings import ACCEPTED_OFFER
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
     find_invitation,
@@ -58,10 +59,13 @@ class Joins:
         self._people = people
         self._joining = joining
 
-    async def join(self, request: shapes.JoinRequest, *, knocks: bool = False) -> shapes.Joining:
+    async def join(
+        self, request: shapes.JoinRequest, *, knocks: bool = False, is_offer: bool = False
+    ) -> shapes.Joining:
         """Accept an invitation, and wait until the inviter was tried once. The daemon goes on trying.
 
         A guest who `knocks` at a mailbox does not need the addresses of the link.
+        The link of an introduction `is_offer`, also if the user has copied it from its note.
 
         Raises:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
@@ -69,6 +73,9 @@ class Joins:
         content = self.check(request.invitation)
         petname, now = self._petname(request.petname, content), self._env.now()
         text = write_invitation(content)
+        is_offer = content.kind is Kind.CIRCLE and (
+            is_offer or await self._env.store.read(lambda db: is_offered(db, self._env, text))
+        )
 
         def work(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
@@ -79,6 +86,8 @@ class Joins:
                     f"{MOST_JOINS} invitations are waiting already, the maximum",
                     Notice("give some of them up", NextStep(Step.LIST_JOINS)),
                 )
+            if is_offer:
+                ACCEPTED_OFFER.of(content.pin).put(db, True)
             return save_invitation(db, text, own=False, petname=petname, now=now)
 
         saved = await self._env.store.write(work)

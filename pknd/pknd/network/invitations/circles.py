@@ -16,11 +16,13 @@ from pkn_protocol.invitations.links import (
     write_referral,
     write_welcome,
 )
+from pkn_protocol.invitations.text import MOST_READ
 from pkn_protocol.reach.addresses import may_follow
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.referrals import PASSED_ON
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base import log
 from pknd.base.tasks import Tasks
@@ -35,12 +37,16 @@ from pknd.social.circles.seats import admit_guest, managed_circle
 from pknd.social.circles.team_membership import invitation_act
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.settings import ACCEPTED_OFFER
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import opt_into_circle
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
     note_circle,
+    note_ended,
     note_joined,
     saved_invitations,
 )
@@ -53,6 +59,7 @@ from pknd.storage.store.social.teams import (
 
 _ANNOUNCE_SECONDS = 2.0
 """A guest's answer waits at most so long for the members to be told, and a crowd is gathered so long."""
+NO_TEAM_OF_TWO = "this offer leads to no team of two: others are in it, and may see that you tried to join"
 
 
 class NeedsConsent(Exception):
@@ -61,6 +68,10 @@ class NeedsConsent(Exception):
     def __init__(self, rival: AnyCircle) -> None:
         super().__init__(rival.name)
         self.rival = rival
+
+
+class NoTeamOfTwo(Exception):
+    """The link of an introduction that leads to a larger team."""
 
 
 class CircleAdmission:
@@ -153,6 +164,21 @@ def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
     return any(pin_of(link.secret, circle) == link.pin for circle in left)
 
 
+def is_offered(db: sqlite3.Connection, env: Environment, link: str) -> bool:
+    """Tell whether a link stands in an introduction that a friend has passed on to the user."""
+    query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
+    for (block,) in db.execute(query, (PASSED_ON,)).fetchall():
+        copy = decoded(block).body
+        note = (
+            get(db, copy.encloses)
+            if isinstance(copy, Comment) and copy.introduces and copy.encloses
+            else None
+        )
+        if note and link in (read_text(db, env.store.files, note, most=MOST_READ) or ""):
+            return True
+    return False
+
+
 def _newest_key(
     db: sqlite3.Connection, env: Environment, audience: str, peer: PeerAuthenticated
 ) -> list[bytes]:
@@ -175,7 +201,7 @@ async def enter_circle(
     """Join the circle of an invitation, and return its audience; None if the host's records do not let us in.
 
     Raises:
-        ConnectionClosed, TimeoutError, NeedsConsent.
+        ConnectionClosed, TimeoutError, NeedsConsent, NoTeamOfTwo.
     """
     try:
         audience, blocks = read_welcome(data, saved.content)
@@ -191,9 +217,13 @@ async def enter_circle(
 async def take_seat(
     env: Environment, people: People, saved: SavedInvitation, audience: str, host: AuthorId | None
 ) -> AuthorId | None:
-    """Join an invitation's circle if it lists the user, and return their admin. Raises NeedsConsent."""
+    """Join an invitation's circle if it lists the user, and return their admin.
 
-    def join(db: sqlite3.Connection) -> AuthorId | None:
+    Raises:
+        NeedsConsent, NoTeamOfTwo.
+    """
+
+    def join(db: sqlite3.Connection) -> AuthorId | NoTeamOfTwo | None:
         me, key = env.keys.author, invitation_act(saved).key
         if (rival := rival_of_link(db, me, audience, saved.content, key)) is not None:
             if needs_consent(db, me, audience):
@@ -203,6 +233,12 @@ async def take_seat(
         # Any other host has added the user to a continuation that was not stored.
         if circle is None or me not in circle.people or (host and host not in circle.removers):
             return None
+        if len(circle.people) > 2 and ACCEPTED_OFFER.of(saved.content.pin).exists(db):
+            # A guest learns the members only once admitted, so all that is left is to leave.
+            if not noted_circles(db, me).get(audience):
+                membership(circle).note_leaving(db, me)
+            note_ended(db, saved.number, NO_TEAM_OF_TWO)
+            return NoTeamOfTwo()
         admin = host or min(circle.added_by(me))
         opt_into_circle(db, audience)
         note_circle(db, saved.number, audience)
@@ -211,4 +247,6 @@ async def take_seat(
 
     if admin := await env.store.write(join):
         await people.circles_changed(())
+    if isinstance(admin, NoTeamOfTwo):
+        raise admin
     return admin

@@ -33,7 +33,15 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
 from pknd.network.invitations.admission import Spend, trust_by_invitation
-from pknd.network.invitations.circles import NeedsConsent, enter_circle, referred_to, take_seat, was_member
+from pknd.network.invitations.circles import (
+    NO_TEAM_OF_TWO,
+    NeedsConsent,
+    NoTeamOfTwo,
+    enter_circle,
+    referred_to,
+    take_seat,
+    was_member,
+)
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.reaching import (
     ENDED_EARLY,
@@ -204,6 +212,8 @@ class Joining:
                 attempt.problems, attempt.circle, attempt.inviter = (), circle, admin
         except NeedsConsent as error:
             await self._end_at_rival(attempt, error.rival)
+        except NoTeamOfTwo:
+            await self._end(attempt, NO_TEAM_OF_TWO)
         return attempt.is_over
 
     async def note_refusal(self, saved: SavedInvitation, state: m.JoinState) -> None:
@@ -341,6 +351,9 @@ class Joining:
             raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
         except NeedsConsent as error:
             await self._end_at_rival(attempt, error.rival)
+            return True
+        except NoTeamOfTwo:
+            await self._end(attempt, NO_TEAM_OF_TWO)
             return True
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
