@@ -28,9 +28,17 @@ class Copy(NamedTuple):
 
 
 def own_referrals(db: sqlite3.Connection, me: AuthorId) -> list[tuple[Record, Cid]]:
-    """List the user's referrals, each with its question."""
-    found = _own(db, me, "record_kind", "kind = 'question' AND head AND is_derived")
-    return [(record, item) for record in found if referral_in(record) for item in body_of(record).links[:1]]
+    """List the user's last version of each of their referrals, with its question.
+
+    In a team, an admin may have edited the referral since, or it may lie in the trash.
+    """
+    versions = _own(db, me, "record_kind", "kind = 'question' AND is_derived")
+    last = {
+        version.item_id: version
+        for version in sorted(versions, key=lambda version: (version.time, version.id))
+        if referral_in(version) and state_of(db, version.item_id).begun_by == me
+    }
+    return [(record, item) for record in last.values() for item in body_of(record).links[:1]]
 
 
 def own_copies(db: sqlite3.Connection, me: AuthorId) -> list[Copy]:
@@ -53,8 +61,8 @@ def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) 
 
 
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None) -> bool:
-    """Tell whether a version's writer has taken it from its readers."""
-    is_taken = version in dropped_versions(db, item) or state_of(db, item).is_trashed
+    """Tell whether a version has been taken from its readers for good. The trash can be undone."""
+    is_taken = version in dropped_versions(db, item) or state_of(db, item).ended is not None
     return is_taken or is_retracted(db, item) or new_item_of(db, item) is not None
 
 

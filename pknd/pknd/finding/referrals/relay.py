@@ -97,9 +97,12 @@ class Relay:
         keys, retractions, due = self._env.keys, list[UnsignedRecord](), list[_Due]()
         copies = own_copies(db, keys.author)
         for referral, item in own_referrals(db, keys.author):
-            if has_ended(db, item, body_of(referral).derived_from):
+            state = state_of(db, item)
+            # The trash must not destroy the notes that the asker got, and these go with the referral.
+            is_withdrawn = state.is_trashed and not _has_brought_notes(db, referral, copies)
+            if is_withdrawn or has_ended(db, item, body_of(referral).derived_from):
                 retractions.append(retraction_draft(referral.audience, referral.item_id))
-            elif referral.by == keys.device and (question := current_version(db, item)) and question.head:
+            elif referral.by == keys.device and state.heads and (question := current_version(db, item)):
                 due += self._due(db, referral, question, copies)
         renewed = {work.body.base[0] for work in due}
         for copy in (copy for copy in copies if copy.name not in renewed):
@@ -194,6 +197,11 @@ class Relay:
         return [
             name for name in names - {copy.name for copy in copies} if not DELETED_ANSWER.of(name).exists(db)
         ]
+
+
+def _has_brought_notes(db: sqlite3.Connection, referral: Record, copies: Iterable[Copy]) -> bool:
+    originals = (get(db, copy.version) for copy in copies if copy.enclosure)
+    return any(original and original.record.item == referral.item_id for original in originals)
 
 
 def _note_deleted(db: sqlite3.Connection, names: Iterable[Cid]) -> None:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.referrals import MatchingNote, Passing
 from pkn_protocol.control.remarks import Remark, ShareRequest
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.circles import only_member
@@ -38,7 +39,7 @@ from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.states import owner_of
+from pknd.storage.store.records.states import owner_of, state_of
 
 _SUGGESTED, _MOST_NOTES = 2, 3
 _FETCH_SECONDS = 5.0
@@ -125,6 +126,11 @@ class Referrals:
             raise DomainError(ErrorCode.CONFLICT, message, "name one of its members")
         passed = await store.read(lambda db: self._passed(db, record.item_id))
         if audience in passed:
+            if (referral := await store.read(lambda db: state_of(db, passed[audience].item_id))).is_trashed:
+                step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(referral.item)})
+                raise DomainError(
+                    ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step
+                )
             return self._remarks.told(passed[audience], held, unchanged=True)
         if len(passed) >= MOST_RECIPIENTS:
             message = f"you have passed it on {MOST_RECIPIENTS} times, the maximum"

@@ -60,6 +60,7 @@ from pknd.library.publishing.gate import Along
 from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
+from pknd.library.remarks.onward import warn_of_lost_notes
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
@@ -264,6 +265,7 @@ class Deleting:
         """Sort the targets of a delete request into those to trash or erase, and those to retract.
 
         The third list has warnings about what stays: transcripts, and the history of items that have moved.
+        It also names the received notes that go with a question.
         """
         view = self._publisher.people
         deletions: dict[str, _Target] = {}
@@ -314,6 +316,7 @@ class Deleting:
             if is_transcript(one)
         ]
         for item in (*erased, *others):
+            staying += warn_of_lost_notes(db, view.me, item)
             for notice in notices_before(db, item):
                 state = state_of(db, notice.record.item_id)
                 is_alone = may_delete_alone(db, view, notice)

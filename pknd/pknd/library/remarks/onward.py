@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterator
 
 from pkn_protocol.control.referrals import Passing
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import MOST_ANSWERS, PASSED_ON, referral_in
+from pkn_protocol.records.referrals import MOST_ANSWERS, PASSED_ON, is_enclosure, referral_in
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.records.remarks import name_of, own_remarks, times_of
-from pknd.storage.store.records.states import owner_of
+from pknd.storage.store.records.states import owner_of, state_of
 
 
 @value_class
@@ -50,6 +52,18 @@ def onward_comments(db: sqlite3.Connection, item: Cid, writer: AuthorId) -> dict
     written = times_of(db, list(found))
     names = sorted(found, key=lambda name: (written.get(name, found[name].time), name))
     return {name: found[name] for name in names[:MOST_ANSWERS]}
+
+
+def warn_of_lost_notes(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Iterator[str]:
+    """Name the passed-on notes that the user loses when their question ends or gets other readers."""
+    if (state := state_of(db, item)).kind != "question" or state.owner != me:
+        return
+    query = "SELECT block FROM record WHERE mark = ? AND item = ? AND shown"
+    for copy in [decoded(block).body for (block,) in db.execute(query, (PASSED_ON, item))]:
+        note = get(db, copy.encloses) if isinstance(copy, Comment) and copy.encloses else None
+        if note and is_enclosure(note.record) and isinstance(copy, Comment) and not copy.introduces:
+            title = body_of(note.record).title
+            yield f"the note {title!r} from {copy.speaker} is deleted too; to keep it, make a private copy first"
 
 
 def onward_notices(
