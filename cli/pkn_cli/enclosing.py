@@ -11,7 +11,6 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import print_remark
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_from_editor, text_given
-from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import (
     ENCLOSE,
     INTRODUCE,
@@ -35,10 +34,7 @@ def answer_with_note(
         preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited)
         left_out += preview.left_out
     lines = [] if yes else [*(f"  | {line}" for line in preview.text.expandtabs(4).split("\n")), ""]
-    lines += (
-        f'the picture "{file.title}" ({size(file.size)}) goes along, without its name and camera data'
-        for file in preview.pictures
-    )
+    lines += (file.fate_in_words for file in preview.pictures)
     for line in (*lines, *left_out, preview.readers_in_words):
         click.echo(harmless(line), err=True)
     if not yes:

@@ -72,7 +72,7 @@ class FindingWing:
         self.watching = Watching(env, people)
         self.referrals = Referrals(env, publisher, remarks, items.contents, discovering)
         enclosures = Enclosures(env, publisher, items.contents)
-        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures)
+        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.authors)
         self.introductions = Introductions(env, social, network, remarks, self.note_answers, enclosures)
         self.news = NewsFeed(
             env,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.amounts import size
 from pkn_protocol.control.remarks import Remark
 from pkn_protocol.control.routes import Route
 from pkn_protocol.values import dataclass
@@ -25,6 +26,17 @@ class EnclosedPicture:
     item: str
     title: str
     size: int
+    is_cleaned: bool = False
+    """Its copy has no camera data. Formats such as SVG and GIF go byte for byte."""
+
+    @property
+    def fate_in_words(self) -> str:
+        fate = (
+            "without its file name and camera data"
+            if self.is_cleaned
+            else "under a new name, but with any names or other data hidden inside it"
+        )
+        return f'the picture "{self.title}" ({size(self.size)}) goes along, {fate}'
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,13 +53,16 @@ class EnclosurePreview:
     comment_readers: str
     pictures: tuple[EnclosedPicture, ...] = ()
     left_out: tuple[str, ...] = ()
+    delay: str = ""
+    """A warning that the copy cannot go at once."""
 
     @property
     def readers_in_words(self) -> str:
         return (
             f"Only {' and '.join(self.readers)} can read this copy."
             f" Your name and your answer's words go to {self.comment_readers}, who see that a note went."
-        )
+            f" {self.delay}"
+        ).rstrip()
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,8 +15,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, is_enclosure
 from pknd.base.errors import DomainError
+from pknd.base.memo import Memo, Slot
 from pknd.finding.referrals.records import has_ended, is_retracted, own_name
-from pknd.finding.referrals.snapshots import is_embedded, local_links, relinked
+from pknd.finding.referrals.snapshots import local_links, relinked
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
@@ -40,6 +41,8 @@ TEXT_BYTES = 512 * 1024
 FETCH_SECONDS = 3.0
 GATHER_SECONDS = 0.5
 """An import or a first sync changes many items, and none of this is urgent."""
+_MOST_WAITING = 256
+"""Enclosures whose lists of pictures are kept while those arrive."""
 
 
 def picture_size(record: Record) -> int | None:
@@ -48,9 +51,15 @@ def picture_size(record: Record) -> int | None:
     return payload.size if payload and payload.type.startswith("image/") else None
 
 
+def _named_pictures(text: str) -> dict[str, Cid]:
+    links = {link.target: None for link, _, is_embedded in local_links(text) if is_embedded}
+    return {link: cid for link in links if (cid := named_item(link))}
+
+
 class Enclosures:
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store, self._publisher, self._contents = env.store, publisher, contents
+        self._named = Memo(_MOST_WAITING)
 
     async def sign(
         self, text: str, pictures: Mapping[str, Held], reader: AuthorId, source: Cid | None = None
@@ -94,11 +103,12 @@ class Enclosures:
         """Sign a copy of an enclosure for the other side, unless it has ended or breaks the limits."""
         if (text := await self.received_text(note, writer)) is None:
             return []
-        links = await asyncio.to_thread(
-            lambda: [link.target for link in local_links(text) if is_embedded(text, link)]
-        )
-        if len(named := {link: cid for link in links if (cid := named_item(link))}) > MOST_PICTURES:
-            return []
+        # A missing picture brings this call back at each change of the store.
+        slot: Slot[dict[str, Cid]] = self._named.slot(note)
+        if (named := slot.value) is None:
+            if len(named := await asyncio.to_thread(_named_pictures, text)) > MOST_PICTURES:
+                return []
+            slot.keep(named)
         pictures = {
             link: held
             for link, cid in named.items()

@@ -81,7 +81,8 @@ class Introductions:
             )
         if not request.yes:
             terms = _TERMS.format(to.name, view.name(to.person)[0])
-            raise question(f"{terms} Your name and words go to {to.comment_readers}.", "nothing was sent")
+            terms += f" Your name and words go to {to.comment_readers}. {to.delay}"
+            raise question(terms.rstrip(), "nothing was sent")
         try:
             async with self._offering:
                 return await self._offer(ref, to, request.text or "Shall we connect?")

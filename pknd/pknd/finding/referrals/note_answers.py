@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
+from typing import NamedTuple
 
 from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
@@ -19,9 +20,10 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.finding.referrals.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
 from pknd.finding.referrals.records import own_name
-from pknd.finding.referrals.snapshots import is_embedded, local_links, relinked, snapshot
+from pknd.finding.referrals.snapshots import local_links, relinked, snapshot, without_names
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
+from pknd.formats.capture.traces.removal import is_cleanable
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.items import Items
 from pknd.library.links.mentions import without_petnames
@@ -48,14 +50,31 @@ class Addressee:
     name: str
     other: OtherSide | None
     comment_readers: str
+    delay: str
+    """A warning if `person` is not connected."""
+
+
+class _Cleaned(NamedTuple):
+    """A text as it goes, with its pictures by their links, and a sentence for each thing that stays."""
+
+    text: str
+    pictures: dict[str, Held]
+    shown: tuple[EnclosedPicture, ...]
+    left_out: tuple[str, ...]
 
 
 class NoteAnswers:
     def __init__(
-        self, env: Environment, people: CurrentView, items: Items, remarks: Remarks, enclosures: Enclosures
+        self,
+        env: Environment,
+        people: CurrentView,
+        items: Items,
+        remarks: Remarks,
+        enclosures: Enclosures,
+        online: Callable[[], Collection[AuthorId]],
     ) -> None:
         self._store, self._people, self._items = env.store, people, items
-        self._remarks, self._enclosures = remarks, enclosures
+        self._remarks, self._enclosures, self._online = remarks, enclosures, online
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
         """Show what would go, and to whom. It writes nothing."""
@@ -69,22 +88,16 @@ class NoteAnswers:
         )
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot, text, MARKDOWN, "", request.section)
-        text, pictures, left_out = await self._cleaned(text, targets)
-        shown = (
-            EnclosedPicture(
-                cid_text(file.id), cid_text(file.item_id), body_of(file).title, picture_size(file) or 0
-            )
-            for file in (held.record for held in pictures.values())
-        )
+        text, _, shown, left_out = await self._cleaned(text, targets)
         readers = (*([to.name] if to.other else []), self._people.view.name(to.person)[0])
         return EnclosurePreview(
-            to.about, to.question, text, readers, to.comment_readers, tuple(shown), left_out
+            to.about, to.question, text, readers, to.comment_readers, shown, left_out, to.delay
         )
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
         """Write a comment with the text of a preview as its enclosure."""
         to = await self._store.read(partial(self.addressee, ref=ref))
-        text, pictures, _ = await self._cleaned(request.enclosure, {})
+        text, pictures, *_ = await self._cleaned(request.enclosure, {})
         if text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
@@ -122,6 +135,10 @@ class NoteAnswers:
                 ("the team " if state.circle else "") + readers_in_words(view, state.audience or PUBLIC)
             )
         name = other.name if other else own_name(view, person)
+        delay = (
+            f"{friend} is not connected now. This waits until your computers connect,"
+            " since a team's mailbox carries nothing that is for one person."
+        )
         return Addressee(
             cid_text(about),
             cid_text(state.item),
@@ -129,6 +146,7 @@ class NoteAnswers:
             name,
             other,
             ", and ".join(readers) or "the question's readers",
+            "" if person in self._online() else delay,
         )
 
     async def _note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
@@ -147,10 +165,7 @@ class NoteAnswers:
         media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
         return await asyncio.to_thread(snapshot, text, media_type, note.title, section), note.targets
 
-    async def _cleaned(
-        self, text: str, targets: Mapping[str, str]
-    ) -> tuple[str, dict[str, Held], tuple[str, ...]]:
-        """Return the text as it goes, its pictures by their links, and a sentence for each that stays."""
+    async def _cleaned(self, text: str, targets: Mapping[str, str]) -> _Cleaned:
         view = self._people.view
         if not text.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the note is empty", "leave in it what you want to send")
@@ -162,25 +177,29 @@ class NoteAnswers:
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
         links = await asyncio.to_thread(
-            lambda: [(link.target, is_embedded(text, link)) for link in local_links(text)]
+            lambda: [(link.target, is_embedded) for link, _, is_embedded in local_links(text)]
         )
         ids, pictures, left_out = dict[str, str](), dict[str, Held](), list[str]()
+        shown, names = list[EnclosedPicture](), set[str]()
         for link, is_shown in dict.fromkeys(links):
             cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
             held = await self._store.read(partial(_current, cid=cid)) if cid else None
             name = body_of(held.record).title if held else link.strip("[]")
             if held is None or not is_shown or not picture_size(held.record):
                 left_out.append(f'"{name}" stays here, and the link to it is left out')
-            elif reason := await self._obstacle(held, pictures):
-                left_out.append(f'the picture "{name}" stays here: {reason}')
+            elif isinstance(picture := await self._checked(held, pictures), str):
+                left_out.append(f'the picture "{name}" stays here: {picture}')
             else:
-                ids[link] = cid_text(held.record.id)
-                pictures[f"pkn:{ids[link]}"] = held
-        text = await asyncio.to_thread(relinked, text, ids)
-        return text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(left_out))
+                ids[link], pictures[f"pkn:{picture.id}"] = picture.id, held
+                shown.append(picture)
+                names |= {name, body_of(held.record).name or name}
+        text = await asyncio.to_thread(lambda: without_names(relinked(text, ids), names))
+        return _Cleaned(
+            text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(shown)), tuple(dict.fromkeys(left_out))
+        )
 
-    async def _obstacle(self, picture: Held, others: Mapping[str, Held]) -> str | None:
-        """Say why a picture cannot go with the others."""
+    async def _checked(self, picture: Held, others: Mapping[str, Held]) -> EnclosedPicture | str:
+        """Describe a picture, or say why it cannot go with the others."""
         if not await self._store.read(
             lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
         ):
@@ -192,8 +211,16 @@ class NoteAnswers:
             media_type, data = await self._enclosures.content(picture)
         except DomainError as error:
             return error.message
-        has_place = await asyncio.to_thread(keeps_place, Captured(ItemKind.FILE, "", media_type, data=data))
-        return "it tells where it was taken, and pkn cannot remove that" if has_place else None
+        if await asyncio.to_thread(keeps_place, Captured(ItemKind.FILE, "", media_type, data=data)):
+            return "it tells where it was taken, and pkn cannot remove that"
+        file = picture.record
+        return EnclosedPicture(
+            cid_text(file.id),
+            cid_text(file.item_id),
+            body_of(file).title,
+            sizes[picture.rowid],
+            is_cleanable(data),
+        )
 
 
 def _current(db: sqlite3.Connection, cid: Cid) -> Held | None:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import pairwise
+from pathlib import PurePosixPath
+from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
@@ -23,6 +25,21 @@ _LINK_END = re.compile(r""">?\s*(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*\)""")
 _REST_OF_LINE = re.compile(".*")
 _FRAGMENT = re.compile(r"(?:#[\w%^-]*)?")
 _LABEL_CHARS = 1000
+_BRACKET = re.compile(r"(?<!\\)[\[\]]")
+_SHOWN_LABELS = re.compile(r"!\[([^\[\]]*+)\](?:\[([^\[\]]*+)\])?")
+_DESCRIPTIONS = (
+    # In `![label]` and `![label][]` the words also name the definition, so they must stay.
+    re.compile(r"!\[(?P<alt>(?>\\.|[^\[\]\\|\n])++)(?:\|[\dx]++)?\](?=\(|\[[^\]])"),
+    re.compile(r"""\bpkn:\w++>?[ \t]++["'(](?P<title>[^"'()\n]++)"""),
+    re.compile(r"""\b(?:alt|title)=(?:"(?P<double>[^"\n]++)"|'(?P<single>[^'\n]++)')""", re.IGNORECASE),
+)
+
+
+class LocalLink(NamedTuple):
+    found: FoundLink
+    opening: int
+    """The start of its label, or of the link itself."""
+    is_embedded: bool
 
 
 def snapshot(text: str, media_type: str, title: str, section: str | None) -> str:
@@ -63,26 +80,27 @@ def _section(text: str, words: str) -> str:
     return "\n\n".join((part, *used))
 
 
-def local_links(text: str) -> list[FoundLink]:
-    """Find the links to items and files."""
-    return [link for link in found_links(text) if named_item(link.target) or local_hrefs([link.target])]
+def local_links(text: str) -> list[LocalLink]:
+    """Find the links to items and files. The text may be a peer's, so it is read a fixed number of times."""
+    links = [link for link in found_links(text) if named_item(link.target) or local_hrefs([link.target])]
+    openings = _openings(text) if links else {}
+    shown = {label.casefold() for labels in _SHOWN_LABELS.findall(text) for label in labels}
 
+    def described(link: FoundLink) -> LocalLink:
+        if link.form is LinkForm.INLINE and not text.startswith("](", link.at):
+            label = text[link.at : link.begin].partition("[")[2].partition("]")[0]
+            return LocalLink(link, link.at, label.casefold() in shown)
+        at = openings.get(link.at, link.at) if link.form is LinkForm.INLINE else link.at
+        return LocalLink(link, at, text.endswith("!", 0, at) or text[at : at + 4].lower() == "<img")
 
-def is_embedded(text: str, link: FoundLink) -> bool:
-    if link.form is LinkForm.INLINE and not text.startswith("](", link.at):
-        label = re.escape(text[link.at : link.begin].partition("[")[2].partition("]")[0])
-        return re.search(rf"!(?:\[[^\[\]]*+\])?\[{label}\]", text, re.IGNORECASE) is not None
-    at = _opening(text, link.at) if link.form is LinkForm.INLINE else link.at
-    return text.endswith("!", 0, at) or text[at : at + 4].lower() == "<img"
+    return [described(link) for link in links]
 
 
 def relinked(text: str, pictures: Mapping[str, str]) -> str:
     """Point the links that `pictures` names at these ids. Of other local links only the labels stay."""
     edits: list[tuple[int, int, str]] = []
-    for link in local_links(text):
-        address = (
-            f"pkn:{pictures[link.target]}" if link.target in pictures and is_embedded(text, link) else ""
-        )
+    for link, opening, is_embedded in local_links(text):
+        address = f"pkn:{pictures[link.target]}" if link.target in pictures and is_embedded else ""
         if link.form is LinkForm.WIKI:
             label = text[link.begin : link.end].partition("|")[2]
             words = f"![]({address})" if address else label if label.strip("0123456789x ") else LEFT_OUT
@@ -94,7 +112,6 @@ def relinked(text: str, pictures: Mapping[str, str]) -> str:
         else:
             is_inline = text.startswith("](", link.at)
             rest = (_LINK_END if is_inline else _REST_OF_LINE).match(text, link.end)
-            opening = _opening(text, link.at) if is_inline else link.at
             edits.append(
                 (link.at, rest.end() if rest else link.end, LEFT_OUT if opening + 1 == link.at else "")
             )
@@ -103,13 +120,31 @@ def relinked(text: str, pictures: Mapping[str, str]) -> str:
     return _spliced(text, edits)
 
 
-def _opening(text: str, closing: int) -> int:
-    """Find the bracket that opens a link's label; `closing` itself if there is none."""
-    depth = 0
-    for at in range(closing, max(closing - _LABEL_CHARS, -1), -1):
-        if not text.endswith("\\", 0, at) and not (depth := depth + (text[at] == "]") - (text[at] == "[")):
-            return at
-    return closing
+def without_names(text: str, names: Iterable[str]) -> str:
+    """Blank the descriptions and titles of pictures that only repeat a file's name, as editors write them."""
+    known = {_letters(part) for name in names for part in (name, PurePosixPath(name).stem)}
+    edits = [
+        (*found.span(found.lastgroup), "")
+        for pattern in _DESCRIPTIONS
+        for found in pattern.finditer(without_code(text, keeps_elements=True))
+        if found.lastgroup and _letters(text[slice(*found.span(found.lastgroup))]) in known
+    ]
+    return _spliced(text, edits)
+
+
+def _letters(name: str) -> str:
+    return "".join(filter(str.isalnum, name)).casefold()
+
+
+def _openings(text: str) -> dict[int, int]:
+    """Map each bracket that closes a label to the one that opens it."""
+    pairs, unclosed = {}, list[int]()
+    for bracket in _BRACKET.finditer(text):
+        if bracket[0] == "[":
+            unclosed.append(bracket.start())
+        elif unclosed and bracket.start() - (opening := unclosed.pop()) < _LABEL_CHARS:
+            pairs[bracket.start()] = opening
+    return pairs
 
 
 def _spliced(text: str, edits: list[tuple[int, int, str]]) -> str:

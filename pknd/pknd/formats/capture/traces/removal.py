@@ -46,6 +46,12 @@ def cleaned(read: Read, size: int) -> Cleaned:
         return Cleaned(is_sure=False)
 
 
+def is_cleanable(data: bytes) -> bool:
+    """Tell whether `cleaned` knows a file's format. It leaves others, such as SVG and GIF, as they are."""
+    head = data[:_HEAD_BYTES]
+    return head.startswith((JPEG, PNG)) or is_webp(head) or is_boxes(head) or is_tiff(head)
+
+
 def tells_place(read: Read, size: int) -> bool:
     """Tell whether a picture or video may still contain a GPS location after cleaning."""
     # Each JPEG can be cleaned, and looking for its parts takes reading all of it.
