@@ -33,6 +33,7 @@ from pkn_protocol.control.news import NEWS, NewsFilter, NewsLine
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QUERY, Hit, QueryRequest, Scope
 from pkn_protocol.control.references import item_link
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.verdicts import Verdict
 
@@ -154,6 +155,7 @@ class _Tools:
             **({"missing_text": missing} if missing else {}),
             **({"recognised_by_a_program": True} if item.recognised else {}),
             **_unshown(item),
+            **self._answering(item.passing),
             "comments": [
                 {"by": one.author_name, "by_user": one.own, "text": one.text, "date": date(one.time)}
                 | ({"on_passage": one.quote.exact} if one.quote else {})
@@ -189,7 +191,11 @@ class _Tools:
     def news(self) -> JsonObject:
         """List what is new since the user last looked. It stays new for the user."""
         found = self._client.call(NEWS, NewsFilter(limit=MOST_RESULTS, bundle=False))
-        notes = [_summary(line.item) | _event(line) for line in found.lines if self._may_see(line.item)]
+        notes = [
+            _summary(line.item) | _event(line) | self._answering(line.passing)
+            for line in found.lines
+            if self._may_see(line.item)
+        ]
         return {"notes": notes, "total": found.total if self._allowed.private else len(notes)}
 
     def list_collection(
@@ -230,6 +236,12 @@ class _Tools:
             "title": written.title,
             **_citation(written.id, written.time, written.audience),
         }
+
+    def _answering(self, passing: Passing | None) -> JsonObject:
+        """Name the user's notes that may answer a question. Private ones are among them."""
+        if not (self._allowed.private and passing and passing.notes):
+            return {}
+        return {"may_answer": [{"id": note.id, "title": note.title} for note in passing.notes]}
 
     def _more(self, limit: int) -> int:
         """Return how many results to ask for, so that enough are left without the private ones."""

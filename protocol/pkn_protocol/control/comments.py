@@ -89,6 +89,8 @@ class Comment:
     """The person whose words its author has passed on."""
     reply_readers: str | None = field(default=None, kw_only=True)
     """The people who get the user's reply with `onward`, in words. Null if no reply is passed on."""
+    reply_name: str | None = field(default=None, kw_only=True)
+    """The person among them whom that reply is for."""
     enclosure: str | None = field(default=None, kw_only=True)
     """The note that came with it, if the user has that."""
     introduces: bool = field(default=False, kw_only=True)

@@ -23,6 +23,7 @@ from pknd.finding.referrals.enclosures import GATHER_SECONDS, Enclosures
 from pknd.finding.referrals.note_answers import Addressee, NoteAnswers
 from pknd.finding.referrals.records import own_name
 from pknd.library.references import find_record
+from pknd.library.remarks.onward import is_meant_for
 from pknd.library.remarks.service import Enclosed, Remarks
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.team_membership import question
@@ -71,6 +72,10 @@ class Introductions:
             and body.speaker
             and record.author != view.me
         ):
+            if not await self._env.store.read(partial(is_meant_for, person=view.me, copy=record)):
+                raise DomainError(
+                    ErrorCode.CONFLICT, "this offer is for another person", "make one of your own"
+                )
             return await self._accept(ref, record, body.speaker, body.encloses, request)
         to = await self._env.store.read(partial(self._answers.addressee, ref=ref))
         if to.other is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -145,10 +145,11 @@ class Relay:
             for name, said in onward_comments(db, referral.item_id, person).items()
         }
         ways = [(said, passed, question, asker) for said in answers.values()]
+        replies = onward_comments(db, item, asker)
         ways += [
             (said, question, passed, answer.author)
-            for said in onward_comments(db, item, asker).values()
-            if isinstance(said.body, Comment) and (answer := answers.get(twins.get(said.body.about, said.id)))
+            for said in replies.values()
+            if (answer := answers.get(twins.get(_answered(said, replies), said.id)))
         ]
         written, due = COPIED_ANSWER.of(referral.item_id, ""), list[_Due]()
         for said, here, there, reader in ways:
@@ -160,7 +161,7 @@ class Relay:
             parent = said.body.about
             if (
                 not earlier
-                and parent in answers
+                and (parent in answers or parent in replies)
                 and parent not in twins
                 and not DELETED_ANSWER.of(parent).exists(db)
             ):
@@ -197,6 +198,15 @@ class Relay:
         return [
             name for name in names - {copy.name for copy in copies} if not DELETED_ANSWER.of(name).exists(db)
         ]
+
+
+def _answered(reply: Record, replies: Mapping[Cid, Record]) -> Cid:
+    """Find the comment that the asker replies to, above her own replies. Edits could make a circle."""
+    about = name_of(reply)
+    for _ in replies:
+        if (said := replies.get(about)) and isinstance(said.body, Comment):
+            about = said.body.about
+    return about
 
 
 def _has_brought_notes(db: sqlite3.Connection, referral: Record, copies: Iterable[Copy]) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.pages.history import body_of
@@ -14,7 +14,7 @@ from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.records.remarks import name_of, own_remarks, times_of
-from pknd.storage.store.records.states import owner_of, state_of
+from pknd.storage.store.records.states import current_version, owner_of, state_of
 
 
 @value_class
@@ -35,13 +35,35 @@ def other_side(db: sqlite3.Connection, me: AuthorId, question: Record, about: Ci
     if referral := referral_in(question):
         readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
         return None if owner == me else OtherSide(owner, referral.asker, readers, item.relays)
-    parent = get(db, about)
-    if parent is None or not isinstance(copy := parent.record.body, Comment) or copy.mark != PASSED_ON:
+    parent = _first_above(db, about, lambda author, said: not (author == me and said.onward))
+    if parent is None or not isinstance(copy := parent.body, Comment) or copy.mark != PASSED_ON:
         return None
     if not copy.speaker or owner != me:
-        return OtherSide(parent.record.author, copy.speaker or "the answer's writer", None, False)
+        return OtherSide(parent.author, copy.speaker or "the answer's writer", None, False)
     team = " (and their team, if that was asked)" if item.relays else ""
-    return OtherSide(parent.record.author, copy.speaker, copy.speaker + team, True)
+    return OtherSide(parent.author, copy.speaker, copy.speaker + team, True)
+
+
+def is_meant_for(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
+    """Tell whether a person is the one who gets the enclosure of a passed-on comment."""
+    question = current_version(db, copy.item_id)
+    if question is None or not referral_in(question.record):
+        return owner_of(db, copy.item_id) == person
+    answer = _first_above(db, copy.id, lambda _, said: said.mark != PASSED_ON)
+    return answer is not None and answer.author == person
+
+
+def _first_above(
+    db: sqlite3.Connection, start: Cid, fits: Callable[[AuthorId, Comment], bool]
+) -> Record | None:
+    """Find the first comment that fits, from `start` up its thread. So many replies cross at most."""
+    for _ in range(MOST_ANSWERS + 1):
+        if (held := get(db, start)) is None or not isinstance(said := held.record.body, Comment):
+            break
+        if fits(held.record.author, said):
+            return held.record
+        start = said.about
+    return None
 
 
 def onward_comments(db: sqlite3.Connection, item: Cid, writer: AuthorId) -> dict[Cid, Record]:

@@ -21,7 +21,7 @@ from pkn_protocol.records.quotes import is_resolved, own_words
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.remarks.erased_quotes import QuoteFilter
-from pknd.library.remarks.onward import other_side
+from pknd.library.remarks.onward import is_meant_for, other_side
 from pknd.library.remarks.quotes import in_reply
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
@@ -77,9 +77,13 @@ def comments_of(
         is_reply = about in answered and about != record.item
         voucher = view.introducers.get(author)
         text = as_written(db, record, record.body.text) if author == view.me else record.body.text
-        question = current_version(db, record.item_id) if record.body.speaker else None
+        is_sent = record.body.onward and author == view.me
+        question = current_version(db, record.item_id) if record.body.speaker or is_sent else None
         other = other_side(db, view.me, question.record, record.id) if question else None
-        readers = other.readers if other and other.go_between == author else None
+        readers = other.readers if other and (is_sent or other.go_between == author) else None
+        is_offer = record.body.introduces and not is_sent
+        if is_offer and not is_meant_for(db, view.me, record):
+            readers = None
         note = current_version(db, record.body.encloses) if record.body.encloses else None
         enclosure = cid_text(note.record.item_id) if note and note.record.author == author else None
         comment = Comment(
@@ -101,8 +105,9 @@ def comments_of(
             onward=record.body.onward,
             speaker=record.body.speaker,
             reply_readers=readers,
+            reply_name=other.name if other and readers else None,
             enclosure=enclosure,
-            introduces=record.body.introduces and bool(enclosure and readers),
+            introduces=is_offer and bool(record.body.encloses and readers),
             through=through if copy and copy.covers(record) else None,
         )
         shown.append(comment)
