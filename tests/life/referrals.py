@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from itertools import permutations
+from itertools import permutations, product
 
 import pytest
 
@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import parse_cid
 from tests.life.machine import Machine
 from tests.life.world import World
 from tests.support.harness import wait_for
+from tests.support.photos import photo
 
 
 def refer(world: World) -> None:
@@ -59,17 +60,21 @@ def _ask(
 def _enclose(world: World, chance: random.Random, referral: str, asked: str, *chain: Machine) -> None:
     """The expert previews a matching note, and may send one section. All else of it stays with her."""
     asker, friend, expert = chain
-    title, tag, rest, part = (world.marker(chance) for _ in range(4))
+    title, tag, rest, part, name = (world.marker(chance) for _ in range(5))
     readers, agrees = world.model.referred, chance.random() < 0.7
     world.tell(f"{expert.name} {'sends' if agrees else 'only previews'} {part} of the note {title}")
-    text = f"# {title}\n\n## Cause\n\nWhy {asked}? For {part}, see [[{rest}]].\n\n## More\n\n{rest}"
+    (path := world.folder / f"{name}.jpg").write_bytes(photo("JPEG"))
+    picture = expert.ask("POST", "items", path=str(path), audience="private")["item"]
+    cause = f"Why {asked}? For {part}, see [[{rest}]]. ![{name}](pkn:{picture})"
+    text = f"# {title}\n\n## Cause\n\n{cause}\n\n## More\n\n{rest}"
     note = expert.ask("POST", "items", text=text, tags=[tag], audience="private")["item"]
-    for secret in (title, tag, rest, part):
+    for secret in (title, tag, rest, part, name):
         readers[secret] = {expert.person}
     preview = expert.ask("POST", "items", referral, "enclosures", "preview", note=note, section="Cause")
+    assert len(preview["pictures"]) == 1
     if agrees:
         readers[part] = {machine.person for machine in chain}
         expert.ask("POST", "items", referral, "enclosures", enclosure=preview["text"])
         wait_for(f"{asker.name} to get {part}", lambda: bool(asker.find(part)))
-    for machine in (asker, friend):
-        assert not machine.files_with(note.encode()) and not machine.files_with(parse_cid(note))
+    for machine, item in product((asker, friend), (note, picture)):
+        assert not machine.files_with(item.encode()) and not machine.files_with(parse_cid(item))

@@ -12,7 +12,7 @@ from mcp import Client, StdioServerParameters
 
 from tests.support.authoring import PAGE
 from tests.support.harness import PKN, running
-from tests.support.inside_node import InsideNode
+from tests.support.inside_node import InsideNode, settle
 from tests.support.recordings import VTT, sound
 from tests.support.site import serving, told
 
@@ -68,6 +68,22 @@ async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(
         assert "write_private_note" not in tools
     async with assistant(anna, "--private") as client:
         assert SECRET in (await call(client, "read", note=item))["text"]
+
+
+async def test_only_with_private_items_it_gets_the_notes_that_may_answer(tmp_path: Path) -> None:
+    bea, carla = (InsideNode(name, tmp_path) for name in ("Bea", "Carla"))
+    with running(bea, carla):
+        bea.publish(f"# Spare key\n\n{SECRET}", "--to", "private")
+        carla.pkn("join", bea.pkn("invite")["invitation"])
+        question = carla.pkn("ask", "Where is the spare key?")["id"]
+        settle()
+        for flags in ((), ("--private",)):
+            async with assistant(bea, *flags) as client:
+                [line] = [note for note in (await call(client, "news"))["notes"] if note["id"] == question]
+                for shown in (line, await call(client, "read", note=question)):
+                    assert [note["title"] for note in shown.get("may_answer", ())] == ["Spare key"] * len(
+                        flags
+                    )
 
 
 async def test_results_can_be_cited_and_listed(anna: InsideNode) -> None:

@@ -12,11 +12,14 @@ from pkn_protocol.control.items import EDIT, PUBLISH, EditRequest, PublishReques
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Comment
+from pkn_protocol.records.referrals import MOST_PICTURES
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.remarks.service import Enclosed
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
 from tests.support.photos import photo
 from tests.support.released import ReleasedNode
 
@@ -333,3 +336,207 @@ def test_the_whole_story_in_three_browsers(three, chromium):
     ]
     for visit in visits:
         visit.close()
+
+
+def offer_link(three, referral, question, *invite):
+    """Bea's offer has another link than the one that pkn would make. Return its copy for Anna."""
+    anna, _, bea = three
+    link, finding = bea.pkn("invite", *invite)["invitation"], bea.inside.daemon.finding
+
+    async def write():
+        to = await bea.inside.env.store.read(lambda db: finding.note_answers.addressee(db, referral))
+        made = await finding.note_answers._enclosures.sign(f"# Connect\n\n{link}", {}, to.person)
+        await finding.note_answers.write(referral, to, "Shall we?", Enclosed(made, introduces=True))
+
+    Background.current().run(write())
+    settle()
+    return said(anna, question, "Shall we?")
+
+
+@pytest.mark.slow
+def test_a_personal_invitation_is_no_introduction(three):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    offer = offer_link(three, referral, question)
+    assert "would make you trust Bea" in anna.run("comment", offer["id"], "--introduce", "--yes").stderr
+    assert bea.id not in str(anna.pkn("people"))
+
+
+@pytest.mark.slow
+def test_a_larger_team_is_no_introduction(three):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    do(bea, "team", "new", "crowd", carla.id)
+    offer = offer_link(three, referral, question, "--team", "crowd")
+    assert "add other people" in anna.run("comment", offer["id"], "--introduce").stderr
+    refused = anna.run("comment", offer["id"], "--introduce", "--yes")
+    settle()
+    assert refused.returncode == 1 and "no team of two" in refused.stderr and "before" not in refused.stderr
+    assert not teams(anna) and not said(anna, question, "Accepted")
+    assert anna.id not in str(teams(bea)["crowd"]["members"])
+
+
+@pytest.mark.slow
+def test_the_link_of_an_offer_gives_no_queries_when_it_is_typed(three):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    do(bea, "comment", referral, "--introduce", "--yes")
+    text = anna.pkn("show", said(anna, question, "connect")["enclosure"])["text"]
+    do(anna, "join", re.findall(r"pkn join (\w+)", text)[0])
+    assert teams(anna)["Bea and Anna"]["searches"] is False
+
+
+@pytest.mark.slow
+def test_the_offerers_other_computer_admits_no_second_guest(three, tmp_path):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    laptop = InsideNode("Bea", tmp_path / "laptop")
+    laptop.inside.folder = laptop.home
+    laptop.home.parent.mkdir(parents=True, exist_ok=True)
+    Background.current().run(join(laptop.inside, bea.inside))
+    with running(laptop):
+        for node in (bea, carla):
+            do(laptop, "connect", node.address)
+        do(bea, "comment", referral, "--introduce", "--yes")
+        offer = said(anna, question, "connect")
+        do(anna, "comment", offer["id"], "--introduce", "--yes")
+        bea.stop()
+        carla.run("join", anna.pkn("show", offer["enclosure"])["text"])
+        settle()
+        assert "Bea and Anna" in teams(laptop) and "Bea and Anna" not in teams(carla)
+
+
+@pytest.mark.slow
+def test_a_third_reader_is_not_offered_anothers_introduction(three, tmp_path):
+    anna, carla, bea = three
+    with running(chris := InsideNode("Chris", tmp_path)):
+        do(chris, "join", carla.pkn("invite", "--team", "works")["invitation"])
+        question, referral = pass_on(three, "works")
+        do(bea, "answer", referral, "Try this.", "--onward")
+        back = do(anna, "comment", said(anna, question, "Try this")["id"], "Thanks.", "--onward")
+        do(anna, "comment", back, "--introduce", "--yes")
+        offer = said(bea, referral, "connect")
+        assert offer["introduces"] and not said(chris, referral, "connect")["reply_readers"]
+        assert "for another person" in chris.run("comment", offer["id"], "--introduce", "--yes").stderr
+        assert "now share the team" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
+
+
+@pytest.mark.slow
+def test_the_asker_can_add_to_her_own_reply(three):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    do(bea, "answer", referral, "Try this.", "--onward")
+    back = do(anna, "comment", said(anna, question, "Try this")["id"], "How many ohms?", "--onward")
+    assert said(anna, question, "ohms")["reply_name"] == "Bea"
+    assert "Bea does not" in anna.run("comment", back, "Is she dependable?").stderr
+    do(anna, "comment", back, "And volts?", "--onward")
+    assert said(bea, referral, "Anna replies: And volts?")["reply_to"] == said(bea, referral, "ohms")["id"]
+    assert not bea.files_with(b"dependable")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("act", ["edit", "trash"])
+def test_a_teams_referral_stays_in_the_relay(three, act):
+    anna, carla, bea = three
+    do(carla, "team", "admin", "works", bea.id)
+    question, referral = pass_on(three, "works")
+    carla.stop()
+    do(bea, "answer", referral, "Descale it.", "--onward")
+    if act == "edit":
+        bea.control.call(EDIT.of(referral), EditRequest(text="Anna asks about her kettle."))
+    else:
+        do(bea, "trash", "add", referral)
+    do(carla.start(), "connect", bea.address)
+    do(carla, "connect", anna.address)
+    assert said(anna, question, "Descale")
+    assert carla.pkn("show", question)["passing"]["passed_to_teams"] == ["works"]
+    if act == "trash":
+        assert "trash restore" in carla.run("share", question, "--to", "works").stderr
+    do(anna, "retract", question, "--yes")
+    assert bea.run("show", referral).returncode == 1
+
+
+@pytest.mark.slow
+def test_the_trash_keeps_a_received_note_and_other_ends_warn(three):
+    anna, carla, bea = three
+    do(anna, "team", "new", "lab", carla.id)
+    question = do(anna, "ask", QUESTION, "--onward", "--to", "lab")
+    referral = do(carla, "share", question, "--to", "Bea", "--onward")
+    answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--yes")
+    assert "Repair log" not in anna.run("trash", "add", question).stderr
+    settle()
+    text = said(bea, referral, "Try this")["text"]
+    bea.control.call(EDIT.of(answer), EditRequest(text=text.replace("this", "that")))
+    settle()
+    do(anna, "trash", "restore", question)
+    note = said(anna, question, "Try that")["enclosure"]
+    warning = "note 'Repair log' from Bea is deleted"
+    for act in (("retract", "--dry-run"), ("erase", "--others", "--dry-run"), ("move", "--to", "private")):
+        planned = anna.run(*act, question)
+        assert warning in planned.stdout + planned.stderr, act
+    kept = anna.pkn("cut", note, "-", "--to", "private", text="Use a megohmmeter.")["id"]
+    do(anna, "move", question, "--to", "private", "--yes")
+    assert anna.run("show", note).returncode == 1 and "megohmmeter" in anna.pkn("show", kept)["text"]
+
+
+@pytest.mark.slow
+def test_a_question_without_notes_is_withdrawn_by_the_trash(three):
+    anna, carla, bea = three
+    do(anna, "team", "new", "lab", carla.id)
+    question = do(anna, "ask", QUESTION, "--onward", "--to", "lab")
+    referral = do(carla, "share", question, "--to", "Bea", "--onward")
+    do(anna, "trash", "add", question)
+    assert bea.run("show", referral).returncode == 1
+
+
+def import_note(node, folder, text, files):
+    folder.mkdir()
+    for name, data in {"Note.md": text.encode(), **files}.items():
+        (folder / name).write_bytes(data)
+    node.pkn("import", str(folder), "--to", "private", "--yes")
+
+
+@pytest.mark.slow
+def test_a_preview_promises_only_what_is_true(three, tmp_path):
+    anna, carla, bea = three
+    question, referral = pass_on(three)
+    svg = b'<svg xmlns="http://www.w3.org/2000/svg"><title>Plan</title></svg>'
+    text = "# Wiring\n\n![Offenbach](Offenbach.jpg) ![Rossini.svg](Rossini.svg) ![The fuse](Offenbach.jpg)"
+    import_note(bea, tmp_path / "more", text, {"Offenbach.jpg": photo("JPEG"), "Rossini.svg": svg})
+    lines = bea.run("answer", referral, "--with", "Wiring").stderr.splitlines()
+    [jpeg], [drawing] = ([line for line in lines if name in line] for name in ("Offenbach", "Rossini"))
+    assert "camera data" in jpeg and "camera data" not in drawing and "hidden" in drawing
+    assert "mailbox" not in str(lines)
+    do(bea, "answer", referral, "--with", "Wiring", "--yes")
+    assert "![The fuse]" in anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
+    assert not carla.files_with(b"Offenbach") and not carla.files_with(b"Rossini")
+    carla.stop()
+    settle()
+    for words in (("answer", referral, "--with", "Repair log"), ("comment", referral, "--introduce")):
+        assert "Carla is not connected" in bea.run(*words).stderr
+
+
+@pytest.mark.slow
+def test_an_edited_copy_goes_and_the_note_stays(three, monkeypatch):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    monkeypatch.setattr("pkn_cli.writing.editor_at_hand", lambda: True)
+    monkeypatch.setattr("click.edit", lambda text, **_: text.partition("## Oven")[0] + "Ask [[Quarrels]].")
+    do(bea, "answer", referral, "--with", "Repair log", "--edit", "--yes")
+    text = anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
+    assert "Ask (link left out)." in text and "![The element](pkn:" in text and "thermostat" not in text
+    assert bea.titles("thermostat", "--local") == ["Repair log"]
+
+
+@pytest.mark.slow
+def test_an_enclosure_has_limits(three, tmp_path):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    bea.publish("# Saga\n\n" + "And then it leaked.\n" * 30_000, "--to", "private")
+    assert "send one section" in bea.run("answer", referral, "--with", "Saga", "--yes").stderr
+    files = {f"{number}.jpg": photo("JPEG") for number in range(MOST_PICTURES + 1)}
+    import_note(bea, tmp_path / "more", "# Album\n\n" + " ".join(f"![]({name})" for name in files), files)
+    assert "at most 63 pictures" in bea.run("answer", referral, "--with", "Album", "--yes").stderr
+    settle()
+    text = anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
+    assert text.count("![](pkn:") == MOST_PICTURES and text.count("(link left out)") == 1

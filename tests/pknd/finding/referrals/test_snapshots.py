@@ -1,11 +1,14 @@
 """The text of an enclosure."""
 
+import time
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.snapshots import relinked, snapshot
+from pknd.finding.referrals.snapshots import local_links, relinked, snapshot, without_names
+from tests.support.sizes import promised
 
 ID = "bafyreigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"
 LINKS = {
@@ -44,6 +47,31 @@ def test_links_do_not_disturb_each_other(links, gap):
 def test_a_definition_stays_only_for_a_picture():
     text = '![lid][1] [list][2]\n\n[1]: lid.png\n[2]: Secret.md "Secret"'
     assert relinked(text, PICTURES) == "![lid][1] [list][2]\n\n[1]: pkn:new\n"
+
+
+@pytest.mark.parametrize(
+    ("written", "sent"),
+    [
+        ("![my_lid.png](pkn:new)", "![](pkn:new)"),
+        ("![My\\_lid|300](pkn:new 'my_lid.png')", "![|300](pkn:new '')"),
+        ("![my lid][1]", "![][1]"),
+        ('<img alt="my_lid" src="pkn:new">', '<img alt="" src="pkn:new">'),
+        ("![my lid, open](pkn:new)", "![my lid, open](pkn:new)"),
+        ("![my_lid][] `![my_lid](x)`", "![my_lid][] `![my_lid](x)`"),
+    ],
+)
+def test_a_description_that_is_only_the_files_name_stays_behind(written, sent):
+    assert without_names(written, ["my_lid.png"]) == sent
+
+
+@pytest.mark.slow
+@promised(10)
+@pytest.mark.parametrize("link", ["](a.png) ", "[a]: a.png\n"])
+def test_the_longest_text_of_a_peer_is_read_in_linear_time(link, seconds):
+    """With a search for each link, it took over a minute."""
+    many, began = 512 * 1024 // len(link), time.process_time()
+    assert len(local_links(link * many)) == many
+    assert time.process_time() - began < seconds
 
 
 def test_fields_tags_and_hidden_comments_stay_behind():
