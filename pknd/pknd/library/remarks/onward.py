@@ -82,10 +82,13 @@ def warn_of_lost_notes(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Itera
         return
     query = "SELECT block FROM record WHERE mark = ? AND item = ? AND shown"
     for copy in [decoded(block).body for (block,) in db.execute(query, (PASSED_ON, item))]:
-        note = get(db, copy.encloses) if isinstance(copy, Comment) and copy.encloses else None
-        if note and is_enclosure(note.record) and isinstance(copy, Comment) and not copy.introduces:
-            title = body_of(note.record).title
-            yield f"the note {title!r} from {copy.speaker} is deleted too; to keep it, make a private copy first"
+        if not isinstance(copy, Comment) or copy.introduces or not copy.encloses:
+            continue
+        if (note := get(db, copy.encloses)) and is_enclosure(note.record):
+            yield (
+                f"the note {body_of(note.record).title!r} from {copy.speaker} is deleted too;"
+                " to keep it, make a private copy first"
+            )
 
 
 def onward_notices(
