@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from hashlib import blake2b
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import Drop, read_drop
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.recognised import PAGE_PLACES, SCAN, Recognised, kind_of
 from pkn_protocol.teams.sections import followed_team
 from pknd.library.links.joined_files import is_transcript, joined_files
@@ -17,30 +18,44 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
-from pknd.storage.store.records.recognised import has_content_of
+from pknd.storage.store.records.recognised import has_content_of, stored_words
 from pknd.storage.store.records.versions import records_of
 
 ERASED = "an admin has erased words or comments of it, so only a new upload is recognised"
+NEEDS_YES = "an admin has erased words in its team, so reading it needs your yes"
 
 
 def _may_erase_words(drop: Drop) -> bool:
     """An erasure of words from comments alone looks like that of whole comments."""
-    return drop.about is None or bool(drop.cleaned)
+    return drop.ended != ENDED_MOVED and (drop.about is None or bool(drop.cleaned))
+
+
+def _versions_with_content(db: sqlite3.Connection, version: Record) -> list[Held]:
+    return [held for held in records_of(db, version.item_id) if has_content_of(db, held.record.id, version)]
+
+
+def _erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
+    return any(_may_erase_words(drop) for old in earlier_items(db, item) for drop in drops_of(db, old))
 
 
 def has_lost_words(db: sqlite3.Connection, version: Record) -> bool:
     """Tell whether recognised words of a content may have been erased. No record says which were."""
+    if any(part.cleaned for part in stored_words(db, version).parts):
+        return True
+    if has_content_of(db, version.item_id, version) and _erased_before_move(db, version.item_id):
+        return True
     drops = list(filter(_may_erase_words, drops_of(db, version.item_id)))
-    versions = (held.record for held in records_of(db, version.item_id)) if drops else ()
-    same = {record.id: record.time for record in versions if has_content_of(db, record.id, version)}
+    same = {held.record.id: held.record.time for held in _versions_with_content(db, version)} if drops else {}
     return any(drop.about in same or drop.record.time >= min(same.values(), default=0) for drop in drops)
 
 
 def has_erasure(db: sqlite3.Connection, version: Record, words: Recognised) -> bool:
     """Tell the same of all versions of a file, also before a move. No clock decides this."""
-    items = (version.item_id, *earlier_items(db, version.item_id))
-    drops = (drop for item in items for drop in drops_of(db, item))
-    return any(part.cleaned for part in words.parts) or any(map(_may_erase_words, drops))
+    return (
+        any(part.cleaned for part in words.parts)
+        or any(map(_may_erase_words, drops_of(db, version.item_id)))
+        or _erased_before_move(db, version.item_id)
+    )
 
 
 def refusal_of(db: sqlite3.Connection, held: Held, words: Recognised) -> str | None:
@@ -62,20 +77,38 @@ class TeamErasures:
 
     def after(self, version: Record) -> bytes:
         """Make a digest of the erasures that may be later than a file; empty if there are none."""
-        first, team = get(self._db, version.item_id), self._team(version)
-        # A moved file does not tell its age, or the team that it came from.
-        is_moved = bool(body_of(first.record if first else version).was)
-        ids = sorted(
-            drop.record.id
-            for drop in self._drops
-            if is_moved or self._team(drop.record) == team
-            # Either clock may be wrong, so the order of arrival counts too.
-            if is_moved or first is None or first.record.time <= drop.record.time or first.rowid < drop.rowid
-        )
-        return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
+        first = get(self._db, version.item_id)
+        earlier = [get(self._db, old) for old in body_of(first.record if first else version).was]
+        if None in earlier:
+            # A moved file does not tell its age, or the team that it came from.
+            return _digest(self._drops)
+        known = list(filter(None, (first, *earlier)))
+        teams = {self._team(record) for record in (version, *(held.record for held in known))}
+        drops = [drop for drop in self._drops if self._team(drop.record) in teams]
+        return _digest(_later(drops, known) if first else drops)
+
+    def is_new_upload(self, version: Record) -> bool:
+        """Tell whether a file got its content in a version that is later than its team's erasures."""
+        same = _versions_with_content(self._db, version)
+        drops = [drop for drop in self._drops if self._team(drop.record) == self._team(version)]
+        return all(held.record.item for held in same) and not _later(drops, same)
 
     def _team(self, record: Record) -> str | None:
         return followed_team(self._view.circles.get(record.audience or "")) or record.audience
+
+
+def _later(drops: Iterable[Held], versions: Sequence[Held]) -> list[Held]:
+    # Either clock may be wrong, so the order of arrival counts too.
+    return [
+        drop
+        for drop in drops
+        if any(held.record.time <= drop.record.time or held.rowid < drop.rowid for held in versions)
+    ]
+
+
+def _digest(drops: Iterable[Held]) -> bytes:
+    ids = sorted(drop.record.id for drop in drops)
+    return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
 
 
 def uncorrected(words: Recognised, kind: str | None) -> Iterator[tuple[int, int | None]]:

@@ -28,7 +28,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.premises import Overtaken, same_heads
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.recognition.again import ERASED, TeamErasures, has_erasure, has_lost_words
+from pknd.library.recognition.again import ERASED, NEEDS_YES, TeamErasures, has_erasure, has_lost_words
 from pknd.library.recognition.engines import Engines
 from pknd.library.recognition.writing import replace_words, write_steps
 from pknd.storage.config.settings import Config
@@ -170,9 +170,8 @@ class Session:
             self.current = None
         if problem is not None:
             log.event("recognition.failed", LogLevel.INFO, item=cid_text(held.record.item_id), why=problem)
-        await self._store.write(
-            partial(queue.note_outcome, held=held, job=job._replace(problem=problem, no_words=no_words))
-        )
+        job = job._replace(problem=problem, no_words=no_words)
+        await self._store.write(partial(queue.note_outcome, held=held, job=job, offer=problem == NEEDS_YES))
 
     async def _recognise(self, held: Held, job: queue.Job) -> tuple[str | None, str | None]:
         """Recognise what is due of a file. Return why words are missing, or else why it has none."""
@@ -187,9 +186,12 @@ class Session:
                 job.asked and has_erasure(db, version, stored_words(db, version))
             ):
                 raise FileFailed(ERASED)
-            later = job.agreed is not None and TeamErasures(db, self._publisher.people).after(version)
-            if later and later != job.agreed:
-                raise FileFailed("an admin has erased words in its team, so a new reading needs your yes")
+            # A reading that found nothing leaves no record. So the first one here may be a further one.
+            erasures = TeamErasures(db, self._publisher.people)
+            if erasures.after(version) not in (b"", job.agreed) and not (
+                job.agreed is None and erasures.is_new_upload(version)
+            ):
+                raise FileFailed(NEEDS_YES)
 
         state, words, has_transcript = await self._store.read(read)
         if version.id not in state.heads:

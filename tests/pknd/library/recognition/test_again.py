@@ -8,7 +8,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.control.recognition import AgainQueued, AgainRequest, CorrectRequest
+from pkn_protocol.control.recognition import AgainQueued, AgainRequest, CorrectRequest, RecognitionState
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, Part
 from pknd.base.errors import DomainError
@@ -21,7 +21,7 @@ from tests.support.inside import Inside
 from tests.support.links import on_disk
 from tests.support.machines import befriend, meet
 from tests.support.page import browser_of
-from tests.support.recognition import hits, picture_of, publish, shown, speech
+from tests.support.recognition import hits, picture_of, publish, scan, shown, speech
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE, Member, erase, page, wiki
@@ -34,15 +34,28 @@ def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(settling, "DEADLINE_SECONDS", 240)
 
 
-async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
-    """Publish a scan of some true texts, with a part of earlier words for each page."""
-    settings = person.daemon.social.settings
-    await settings.set("recognise", "off")
-    first, *others = (picture_of(text, (600, 160)) for text in pages)
+async def scanned(person: Inside, file: Path, *texts: str, audience: str = CIRCLE) -> str:
+    first, *others = (picture_of(text, (600, 160)) for text in texts)
     first.save(file, save_all=True, append_images=others, resolution=300)
-    item = await publish(person, file, CIRCLE)
+    return await publish(person, file, audience)
+
+
+async def write(person: Inside, item: str, *parts: Part) -> None:
     held = person.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
     assert held is not None
+    await person.daemon.library.publisher.commit(word_drafts(held.record, parts))
+
+
+async def turn(person: Inside, setting: str) -> RecognitionState:
+    await person.daemon.social.settings.set("recognise", setting)
+    await settle()
+    return await person.daemon.library.recognition.state()
+
+
+async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
+    """Publish a scan of some true texts, with a part of earlier words for each page."""
+    await person.daemon.social.settings.set("recognise", "off")
+    item = await scanned(person, file, *pages)
     parts = [
         Part(
             1000 * number * (number > 1),
@@ -52,9 +65,8 @@ async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
         )
         for number, text in enumerate(pages.values(), 1)
     ]
-    await person.daemon.library.publisher.commit(word_drafts(held.record, parts))
-    await settings.set("recognise", "mine")
-    await settle()
+    await write(person, item, *parts)
+    await turn(person, "mine")
     return item
 
 
@@ -132,6 +144,43 @@ async def test_a_request_does_not_cover_an_erasure_that_comes_while_it_waits(tmp
         await settle()
         [file] = (await anna.daemon.library.recognition.state()).failed
         assert "needs your yes" in file.problem and await words(anna, item) == ["Tbe"]
+
+
+async def test_a_computer_that_does_not_know_of_earlier_readings_needs_the_yes_too(tmp_path):
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        # A reading that found nothing has left no record, so these may have had one.
+        old, moved, uploaded = [
+            await scanned(anna, tmp_path / f"{name}.pdf", "The walrus swims") for name in "abc"
+        ]
+        await page(anna, "# Zoo\n\nThe walrus")
+        await erase(anna, "walrus")
+        moved = (await change_audience(anna.daemon, moved, "private")).item
+        new = scan(tmp_path / "d.pdf", "Good night")
+        await anna.daemon.library.items.edit(uploaded, EditRequest(path=str(new)))
+        shared = await scanned(anna, tmp_path / "e.pdf", "Good morning", audience="private")
+        shared = (await change_audience(anna.daemon, shared, CIRCLE)).item
+        state = await turn(anna, "mine")
+        assert {file.item for file in state.failed} == {old, moved} and state.offered == 2
+        [file] = (await turn(bruno, "team")).failed
+        assert "needs your yes" in file.problem and not await hits(anna, "walrus")
+        assert {hit.item for hit in await hits(bruno, "good")} == {uploaded, shared}
+        assert (await again(anna)).warning and (await again(anna, confirmed=True)).files == 2
+        assert {hit.item for hit in await hits(anna, "walrus")} == {old, moved}
+
+
+async def test_a_move_ends_no_erasure_and_is_none(tmp_path):
+    async with wiki(tmp_path, "Anna") as (anna,):
+        clean = await misread(anna, tmp_path / "a.pdf", {"Good night": "Goo"})
+        clean = (await change_audience(anna.daemon, clean, "private")).item
+        await settle()
+        assert await again(anna, clean) == AgainQueued(1) and await words(anna, clean) == ["Good night"]
+        await turn(anna, "off")
+        item = await scanned(anna, tmp_path / "b.pdf", "The walrus sleeps", "The walrus swims")
+        await write(anna, item, Part(0, 2000, (Paragraph(1000, "The walrus sleeps"),)))
+        await erase(anna, "walrus")
+        await change_audience(anna.daemon, item, "private")
+        [file] = (await turn(anna, "mine")).failed
+        assert "only a new upload" in file.problem and not await hits(anna, "walrus")
 
 
 async def test_a_reading_that_missed_an_erasure_is_taken_back(tmp_path):

@@ -120,12 +120,12 @@ def is_in_scope(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
     return db.execute(query, {**scope.values, "id": held.record.id}).fetchone() is not None
 
 
-def note_outcome(db: sqlite3.Connection, held: Held, job: Job) -> None:
+def note_outcome(db: sqlite3.Connection, held: Held, job: Job, *, offer: bool) -> None:
     """End a job, unless the user has asked for it again meanwhile."""
     db.execute(
-        "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?"
-        " WHERE record = (SELECT rowid FROM record WHERE id = ?) AND asked = ?",
-        (job.problem, job.no_words, job.agreed or b"", held.record.id, job.asked),
+        "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?,"
+        " is_offered = is_offered OR ? WHERE record = (SELECT rowid FROM record WHERE id = ?) AND asked = ?",
+        (job.problem, job.no_words, job.agreed or b"", offer, held.record.id, job.asked),
     )
 
 

@@ -2,7 +2,7 @@
 ALTER TABLE recognition ADD COLUMN no_words TEXT;
 ALTER TABLE recognition ADD COLUMN asked INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE recognition ADD COLUMN is_offered INTEGER NOT NULL DEFAULT 0;
--- A digest of the ids of the erasures that the user was warned of. NULL until the first reading has ended.
+-- A digest of the ids of the erasures that the user was warned of. NULL until this machine's first try has ended.
 ALTER TABLE recognition ADD COLUMN agreed BLOB;
 
 -- Files that pkn cannot decode are now named.
