@@ -104,7 +104,7 @@ def unset_setting(app: App, key: str) -> None:
 @click.argument("item", required=False)
 @click.option("--all", "everything", is_flag=True, help="All files that this machine recognises.")
 @click.option("--decline", is_flag=True, help="Keep the words as they are, and end the offer in pkn status.")
-@options.yes("Also files that are older than an erasure of words in their team.")
+@options.yes("Also files older than an erasure of words in their team, and scans without a language pack.")
 def recognise_again(app: App, item: str | None, everything: bool, decline: bool, yes: bool) -> None:
     """Recognise scans and recordings again.
 
@@ -115,13 +115,15 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
         raise click.UsageError("give either ITEM or --all")
     done = app.answer(recognition.AGAIN, request := recognition.AgainRequest(item, everything, decline, yes))
     files, notes = done.files, done.notes
-    if done.warning and can_ask() and not app.json:
+    while done.warning:
+        if app.json or not can_ask():
+            app.warn(f"{done.warning}. To recognise these files too, add --yes")
+            break
         app.warn(done.warning)
-        if click.confirm("Recognise these again?", err=True):
-            done = app.answer(recognition.AGAIN, replace(request, confirmed=True))
-            files, notes = done.files + (0 if everything else files), (*notes, *done.notes)
-    elif done.warning:
-        app.warn(f"{done.warning}. To recognise these files too, add --yes")
+        if not click.confirm("Recognise these again?", err=True):
+            break
+        done = app.answer(recognition.AGAIN, replace(request, confirmed=True, warning_id=done.warning_id))
+        files, notes = done.files + (0 if everything else files), (*notes, *done.notes)
     app.say(f"{count(files, 'file')} will be recognised again")
     for note in dict.fromkeys(notes):
         app.note(note)

@@ -61,12 +61,16 @@ class RecognitionOutcome:
 
 @dataclass(frozen=True, slots=True)
 class AgainRequest:
-    """Recognise an `item` again, or `all` files, or else the offered ones. `decline` only ends the offer."""
+    """Recognise an `item` again, or `all` files, or else the offered ones. `decline` only ends the offer.
+
+    With the `warning_id` of an answer, `confirmed` does not cover erasures that came after that warning.
+    """
 
     item: str | None = None
     all: bool = False
     decline: bool = False
     confirmed: bool = False
+    warning_id: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +80,7 @@ class AgainQueued:
     files: int
     notes: tuple[str, ...] = ()
     warning: str | None = None
+    warning_id: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,6 +19,7 @@ _MEMORY_BYTES = 2 * 1024**3
 """Address space. The libraries of ffmpeg alone take a third of it."""
 _SECONDS = 600.0
 """For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
+UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
 LANGUAGE = "language"
 _INSTALLERS = {
     "apt-get": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
@@ -76,7 +77,7 @@ class Output:
         if self._failure is not None:
             raise self._failure
         if status:
-            raise FileFailed("it takes too long" if is_late else "it is damaged, or of an unknown format")
+            raise FileFailed("it takes too long" if is_late else UNKNOWN_FORMAT)
         return data
 
     def close(self) -> None:

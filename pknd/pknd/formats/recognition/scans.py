@@ -59,7 +59,8 @@ class Tesseract:
             raise Missing("the program tesseract does not work", install_command("tesseract")) from error
         self.packs = [pack for pack in wanted if pack in installed] or ["eng"]
         self.missing: Missing | None = None
-        if lacking := [pack for pack in wanted if pack not in installed]:
+        self.lacking = lacking = [pack for pack in wanted if pack not in installed]
+        if lacking:
             command = install_command(None, lacking)
             problem = (
                 f"tesseract lacks the language pack {', '.join(lacking)} (see the setting scan_languages)"

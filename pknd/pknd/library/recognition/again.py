@@ -58,12 +58,16 @@ def has_erasure(db: sqlite3.Connection, version: Record, words: Recognised) -> b
     )
 
 
+def has_transcript(db: sqlite3.Connection, held: Held) -> bool:
+    return any(map(is_transcript, joined_files(db, held)))
+
+
 def refusal_of(db: sqlite3.Connection, held: Held, words: Recognised) -> str | None:
     if has_erasure(db, held.record, words):
         return ERASED
     if not any(uncorrected(words, kind_of(held.record))):
         return "a new reading would undo the corrections of its words"
-    return "it has a transcript" if any(map(is_transcript, joined_files(db, held))) else None
+    return "it has a transcript" if has_transcript(db, held) else None
 
 
 class TeamErasures:
@@ -74,6 +78,11 @@ class TeamErasures:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
         drops = map(held_of_row, db.execute(query, (DROP,)))
         self._drops = [held for held in drops if _may_erase_words(read_drop(held.record))]
+
+    @property
+    def digest(self) -> str:
+        """A text that changes with each further erasure."""
+        return _digest(self._drops).hex() or "none"
 
     def after(self, version: Record) -> bytes:
         """Make a digest of the erasures that may be later than a file; empty if there are none."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
+from itertools import compress
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
@@ -20,7 +21,8 @@ from pkn_protocol.control.recognition import (
 )
 from pkn_protocol.control.status import Alert
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.recognised import SCAN, kind_of
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.library.contents.reader import ContentReader
@@ -32,7 +34,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents import recognition as queue
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.records.recognised import stored_words
 
 if TYPE_CHECKING:
@@ -45,6 +47,7 @@ _UNSURE = (
     "an admin has erased words or comments in a team, and {files} may be older than that: {titles}."
     " A new reading can find erased words there, and then all readers find them by search"
 )
+_MAY_BE_WORSE = "{lack}, so a new reading may replace right words by wrong ones in {titles}"
 
 
 class Recognition:
@@ -128,16 +131,19 @@ class Recognition:
             )
         store, scope, view = self._env.store, self._scope(), self._publisher.people
         agreed, answered, titles = dict[Cid, bytes](), list[Cid](), defaultdict[str, list[str]](list)
+        pack = self._session and self._session.missing_pack
 
-        def plan(db: sqlite3.Connection) -> None:
+        def plan(db: sqlite3.Connection) -> str:
             rows = queue.queued_rows(db, scope, offered=not (request.item or request.all))
             erasures = TeamErasures(db, view)
+            is_confirmed = request.confirmed and request.warning_id in (None, erasures.digest)
             if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
                 hint = "name a current scan, picture or recording that the setting recognise covers"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
             for held in filter(None, (get_row(db, row) for row in rows)):
                 version, title = held.record, repr(body_of(held.record).title)
-                words = stored_words(db, version)
+                words, later = stored_words(db, version), erasures.after(version)
+                may_be_worse = pack and words.paragraphs and kind_of(version) == SCAN
                 if request.decline:
                     answered.append(version.id)
                 elif refusal := refusal_of(db, held, words):
@@ -145,22 +151,42 @@ class Recognition:
                         raise DomainError(ErrorCode.CONFLICT, refusal)
                     answered.append(version.id)
                     titles[f"left out {{titles}}: {refusal}"].append(title)
-                elif (later := erasures.after(version)) and not request.confirmed:
-                    titles[_UNSURE].append(title)
+                elif (later or may_be_worse) and not is_confirmed:
+                    for warning in compress((_UNSURE, _MAY_BE_WORSE), (later, may_be_worse)):
+                        titles[warning].append(title)
                 else:
                     agreed[version.id] = later
                     if any(part.edits for part in words.parts):
                         titles[_CORRECTED].append(title)
+            return erasures.digest
 
-        await store.read(plan)
+        warning_id = await store.read(plan)
         await store.write(lambda db: queue.ask_again(db, agreed, answered))
         store.changes.tell(Topic.FILE_USES)
         notes = {
-            text: text.format(files=count(len(named), "file"), titles=short_list(named, _MOST_NAMED))
+            text: text.format(
+                files=count(len(named), "file"),
+                titles=short_list(named, _MOST_NAMED),
+                lack=pack and pack.problem,
+            )
             for text, named in titles.items()
         }
-        warning = notes.pop(_UNSURE, None)
-        return AgainQueued(len(agreed), tuple(notes.values()), warning)
+        warning = ". Besides, ".join(notes.pop(text) for text in (_UNSURE, _MAY_BE_WORSE) if text in notes)
+        return AgainQueued(
+            len(agreed), tuple(notes.values()), warning or None, warning_id if warning else None
+        )
+
+    async def may_repeat(self, version: str) -> bool:
+        """Tell whether `again` would take a file."""
+        scope = self._scope()
+
+        def read(db: sqlite3.Connection) -> bool:
+            held = get(db, parse_cid(version))
+            if held is None or not queue.is_queued(db, held, scope):
+                return False
+            return refusal_of(db, held, stored_words(db, held.record)) is None
+
+        return self._config.config.recognise != OFF and await self._env.store.read(read)
 
     async def alerts(self) -> list[Alert]:
         again = "pkn tries again later, and at once when you change recognise, speech_model or proxy"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
@@ -14,21 +15,28 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SCAN, SPEECH, Recognised, kind_of
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.media_types import PLAIN_BYTES
+from pknd.formats.capture.files.media_types import HEAD_BYTES, PLAIN_BYTES, media_type
 from pknd.formats.hub.download import ModelError
 from pknd.formats.missing_text import GAPS
-from pknd.formats.recognition.programs import FileFailed, Missing, NoSound
+from pknd.formats.recognition.programs import UNKNOWN_FORMAT, FileFailed, Missing, NoSound
 from pknd.formats.recognition.steps import Step
+from pknd.library.contents.parts import part_reader
 from pknd.library.contents.reader import ContentReader
-from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.premises import Overtaken, same_heads
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.recognition.again import ERASED, NEEDS_YES, TeamErasures, has_erasure, has_lost_words
+from pknd.library.recognition.again import (
+    ERASED,
+    NEEDS_YES,
+    TeamErasures,
+    has_erasure,
+    has_lost_words,
+    has_transcript,
+)
 from pknd.library.recognition.engines import Engines
 from pknd.library.recognition.writing import replace_words, write_steps
 from pknd.storage.config.settings import Config
@@ -38,7 +46,7 @@ from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
 
@@ -52,7 +60,6 @@ _CAUSES = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
 _WITHOUT_DECODER = {
     **dict.fromkeys(("image/heic", "image/heif"), "pkn cannot decode HEIC; upload it as JPEG"),
     "image/jxl": "pkn cannot decode JPEG XL; upload it as JPEG",
-    PLAIN_BYTES: "its format was unknown when it was added; upload it again",
 }
 
 
@@ -111,17 +118,24 @@ class Session:
         return held
 
     async def _check_packs(self) -> None:
-        self._packs_due = self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
-        names = {SPEECH: self._model}
+        is_first, self._packs_due = not self._packs_due, self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
+        names, lacking = {SPEECH: self._model}, list[str]()
         with suppress(Missing):  # The first scan reports it.
             found = await self.engines.find_tesseract()
-            names[SCAN], missing = "+".join(sorted(found.packs)), found.missing
+            names[SCAN], missing, lacking = "+".join(sorted(found.packs)), found.missing, found.lacking
             self.missing_pack = Obstacle(str(missing), missing.command) if missing else None
         try:
-            await self._store.write(partial(queue.note_engines, names=names))
+            await self._store.write(partial(queue.note_engines, names=names, lacking=lacking))
+            # An upgrade and another model offer all recordings, since the store cannot join their files.
+            if is_first and (recordings := await self._store.read(self._offered_with_transcript)):
+                await self._store.write(partial(queue.note_transcribed, recordings=recordings))
         except DomainError as error:
             if error.code != ErrorCode.NO_ROOM:  # The next file reports that.
                 raise
+
+    def _offered_with_transcript(self, db: sqlite3.Connection) -> list[Cid]:
+        files = (get_row(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
+        return [held.record.id for held in files if held and has_transcript(db, held)]
 
     def _postpone(self, what: str | int, longest: float) -> None:
         """Pause a kind or a file, four times as long after each failure."""
@@ -178,8 +192,7 @@ class Session:
         version, item = held.record, body_of(held.record)
 
         def read(db: sqlite3.Connection) -> tuple[ItemState, Recognised, bool]:
-            has_transcript = any(map(is_transcript, joined_files(db, held)))
-            return state_of(db, version.item_id), stored_words(db, version), has_transcript
+            return state_of(db, version.item_id), stored_words(db, version), has_transcript(db, held)
 
         def is_allowed(db: sqlite3.Connection) -> None:
             if has_lost_words(db, version) or (
@@ -193,10 +206,10 @@ class Session:
             ):
                 raise FileFailed(NEEDS_YES)
 
-        state, words, has_transcript = await self._store.read(read)
+        state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:
             raise Overtaken
-        if has_transcript or (payload := item.payload) is None:
+        if is_transcribed or (payload := item.payload) is None:
             return None, None
         if words.is_complete and not job.asked:
             return (job.problem or GAPS) if words.has_gaps else None, None
@@ -204,6 +217,11 @@ class Session:
             return _WITHOUT_DECODER[payload.type], None
         await self._store.read(is_allowed)
         await self._contents.need(held, _FETCH_SECONDS)
+        if payload.type == PLAIN_BYTES:
+            head = await asyncio.to_thread(lambda: part_reader(self._store, payload)(0, HEAD_BYTES))
+            if await asyncio.to_thread(media_type, head, item.name or "", whole=False) == PLAIN_BYTES:
+                return UNKNOWN_FORMAT, None
+            return "its format was unknown when it was added; upload it again", None
         kind, secrets, problems = kind_of(version), list[str](), list[str]()
         self.current = item.title, None
 

@@ -42,10 +42,10 @@ async def write_steps(
     async def write(*parts: Part) -> None:
         await publisher.commit(word_drafts(version, parts), same_heads(state), is_next, *premises)
 
-    waiting = Part(start, start + 1, ())
+    waiting, gaps = Part(start, start + 1, ()), list[int]()
     try:
         async for step in steps:
-            *full, rest = fitting(_extended(waiting, step, left_out), kind_of(version))
+            *full, rest = _divided(_extended(waiting, step, gaps, left_out), gaps, version)
             if full:
                 await write(*full)
             waiting = rest
@@ -71,20 +71,32 @@ async def replace_words(
     left_out: Callable[[str], None],
     *premises: Premise,
 ) -> None:
-    """Write a further reading in one commit, so that a failure or a restart leaves the earlier one whole."""
-    parts, before = list[Part](), Part(0, old.end, tuple(old.paragraphs))
+    """Write a further reading in one commit, so that a restart leaves the earlier one whole.
+
+    Raises FileFailed after it has written the words before the failure.
+    """
+    parts, before, failure = list[Part](), Part(0, old.end, tuple(old.paragraphs)), None
     for start, stop in uncorrected(old, kind_of(version)):
-        part = Part(start, start, (), reading=reading)
-        async with aclosing(steps_of(start, stop)) as steps:
-            async for step in steps:
-                # Another computer may have had the right language for this page.
-                kept = before.clipped(part.end, step.end).paragraphs if step.problem else ()
-                part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), left_out)
-        end = stop or max(part.end, old.end, start + 1)
-        part = replace(part.clipped(start, end), is_last=stop is None)
+        part, gaps = Part(start, start, (), reading=reading), list[int]()
+        try:
+            async with aclosing(steps_of(start, stop)) as steps:
+                async for step in steps:
+                    # Another computer may have had the right language, or a better model.
+                    is_poor = step.problem or not any(text.strip() for _, text in step.paragraphs)
+                    kept = before.clipped(part.end, step.end).paragraphs if is_poor else ()
+                    part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), gaps, left_out)
+        except FileFailed as error:
+            failure, end = error, min(part.end, stop or part.end)
+        else:
+            end = stop or max(part.end, old.end, start + 1)
+        part = replace(part, paragraphs=(*part.paragraphs, *before.clipped(part.end, end).paragraphs))
+        part = replace(part.clipped(start, end), is_last=stop is None and failure is None)
         is_same = [text for text in part.paragraphs if text.text] == [*before.clipped(start, end).paragraphs]
-        if not (is_same and old.is_complete and part.has_gaps == old.has_gaps):
-            parts += fitting(part, kind_of(version))
+        had_gaps = any(one.has_gaps for one in old.parts if one.start < end and start < one.end)
+        if start < end and not (is_same and (old.is_complete or failure) and bool(gaps) == had_gaps):
+            parts += _divided(part, gaps, version)
+        if failure:
+            break
 
     def is_unchanged(db: sqlite3.Connection) -> None:
         if stored_words(db, version) != old:
@@ -94,12 +106,21 @@ async def replace_words(
 
     if parts:
         await publisher.commit(word_drafts(version, parts), is_unchanged, *premises)
+    if failure:
+        raise failure
 
 
-def _extended(part: Part, step: Step, left_out: Callable[[str], None]) -> Part:
+def _extended(part: Part, step: Step, gaps: list[int], left_out: Callable[[str], None]) -> Part:
+    """Add a step to a part, and its last position to `gaps` if it has a problem."""
     found = (Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_harmless(text, left_out))
-    has_gaps = part.has_gaps or step.problem is not None
-    return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found), has_gaps=has_gaps)
+    gaps.extend([step.end - 1] if step.problem else [])
+    return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found))
+
+
+def _divided(whole: Part, gaps: list[int], version: Record) -> list[Part]:
+    """Mark only the parts with a gap, since a corrected part keeps its mark through all further readings."""
+    parts = fitting(whole, kind_of(version))
+    return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 
 def _is_harmless(text: str, left_out: Callable[[str], None]) -> bool:

@@ -2,26 +2,41 @@
 
 from __future__ import annotations
 
+import re
+import subprocess
+from collections.abc import AsyncIterator
 from pathlib import Path
 
+import pypdfium2  # type: ignore[import-untyped]
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.control.recognition import AgainQueued, AgainRequest, CorrectRequest, RecognitionState
+from pkn_protocol.control.recognition import (
+    AgainQueued,
+    AgainRequest,
+    CorrectRequest,
+    RecognitionOutcome,
+    RecognitionState,
+)
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, Part
 from pknd.base.errors import DomainError
-from pknd.base.programs import output_of
+from pknd.formats.recognition.steps import Step
 from pknd.library.publishing.gate import word_drafts
-from pknd.storage.store.records.states import current_version
+from pknd.library.recognition.writing import write_steps
+from pknd.storage.store.records.states import current_version, state_of
 from tests.support import settling
 from tests.support.audience_changes import change_audience
+from tests.support.harness import running
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.inside_node import settle as settle_nodes
 from tests.support.links import on_disk
 from tests.support.machines import befriend, meet
 from tests.support.page import browser_of
-from tests.support.recognition import hits, picture_of, publish, scan, shown, speech
+from tests.support.recognition import hits, picture_of, publish, recording, scan, shown, speech
+from tests.support.recordings import VTT
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE, Member, erase, page, wiki
@@ -200,11 +215,145 @@ async def test_a_reading_that_missed_an_erasure_is_taken_back(tmp_path):
             assert await words(person, item) == ["The [erased]", "Tbe"] and not on_disk(person, b"walrus")
 
 
-async def test_a_pack_that_is_installed_later_is_offered_once(tmp_path, monkeypatch):
-    listed = (await output_of("tesseract", "--list-langs")).decode()
-    english = Path(listed.split('"')[1], "eng.traineddata")
-    (tmp_path / english.name).symlink_to(english)
+async def test_a_yes_does_not_cover_an_erasure_that_came_after_the_warning(tmp_path):
+    async with wiki(tmp_path, "Anna") as (anna,), browser_of(anna.daemon) as browser:
+
+        async def confirm(view: str) -> str:
+            [warning] = re.findall(r'name="warning_id" value="(\w+)"', view)
+            return (await browser.send("/recognition", item=item, confirmed="1", warning_id=warning))[1]
+
+        item = await misread(anna, tmp_path / "a.pdf", {"The walrus swims": "Tbe"})
+        await page(anna, "# Zoo\n\nThe otter and the walrus")
+        await erase(anna, "otter")
+        _, view = await browser.send("/recognition", item=item)
+        await erase(anna, "walrus")
+        view = await confirm(view)
+        await settle()
+        assert await words(anna, item) == ["Tbe"]
+        assert "1 file will be recognised again" in await confirm(view)
+
+
+async def test_the_button_is_only_where_it_works(tmp_path):
+    async def has_button(person: Inside) -> bool:
+        async with browser_of(person.daemon) as browser:
+            return "Recognise again" in (await browser.get(f"/items/{item}"))[1]
+
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        item = await misread(anna, tmp_path / "a.pdf", {"The walrus swims": "The walrus"})
+        for setting in ("off", "mine", "team"):
+            await turn(bruno, setting)
+            assert await has_button(bruno) == (setting == "team")
+        await erase(anna, "walrus")
+        assert not await has_button(anna)
+
+
+async def test_earlier_words_stay_where_none_are_found_and_behind_a_failure(tmp_path):
+    async with wiki(tmp_path, "Anna") as (anna,):
+        faint = await misread(anna, tmp_path / "a.pdf", {"": "Faint pencil", "Good night": "Goo"})
+        document = pypdfium2.PdfDocument(scan(tmp_path / "b.pdf", "Good morning", "Lost"))
+        document[1].set_mediabox(0, 0, 1e9, 0.01)
+        document[1].set_cropbox(0, 0, 1e9, 0.01)
+        document.save(tmp_path / "torn.pdf")
+        await turn(anna, "off")
+        torn = await publish(anna, tmp_path / "torn.pdf", CIRCLE)
+        await write(anna, torn, Part(0, 3000, (Paragraph(1000, "Goo"), Paragraph(2000, "Lost"))))
+        await turn(anna, "mine")
+        await again(anna, all=True)
+        assert await words(anna, faint) == ["Faint pencil", "Good night"]
+        assert await words(anna, torn) == ["Good morning", "Lost"]
+        [file] = (await anna.daemon.library.recognition.state()).failed
+        assert "page 2 is damaged" in file.problem
+
+
+async def test_a_gap_that_a_better_reading_fills_is_gone_despite_a_later_correction(tmp_path):
+    async def steps() -> AsyncIterator[Step]:
+        yield Step([], 2000, None, "page 1 is illegible")
+        for number in range(2, 9):
+            yield Step(
+                [Paragraph(1000 * number, f"Page{number} {'word ' * 590}")], 1000 * number + 1000, None
+            )
+
+    async with wiki(tmp_path, "Anna") as (anna,):
+        item = await scanned(anna, tmp_path / "a.pdf", "Good morning")
+        state, held = anna.env.store.read_now(
+            lambda db: (state_of(db, parse_cid(item)), current_version(db, parse_cid(item)))
+        )
+        assert held is not None
+        await write_steps(anna.daemon.library.publisher, state, held.record, 0, steps(), pytest.fail)
+        await anna.daemon.library.corrections.correct(item, CorrectRequest("Page8", "End"))
+        assert (await turn(anna, "mine")).failed
+        await again(anna, item)
+        assert (await shown(anna, item)).recognition == RecognitionOutcome("read")
+
+
+@pytest.fixture
+def english(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Let tesseract take its packs from the test's folder, which has only this one."""
+    listed = subprocess.check_output(["tesseract", "--list-langs"], text=True)
+    pack = Path(listed.split('"')[1], "eng.traineddata")
+    (tmp_path / pack.name).symlink_to(pack)
     monkeypatch.setenv("TESSDATA_PREFIX", str(tmp_path))
+    return pack
+
+
+async def test_a_lost_pack_is_no_offer_and_needs_a_yes(tmp_path, english):
+    (german := tmp_path / "deu.traineddata").symlink_to(english)
+    async with wiki(tmp_path, "Anna") as (anna,):
+        await anna.daemon.social.settings.set("scan_languages", "de")
+        item = await misread(anna, tmp_path / "a.pdf", {"Gebuhren": "Gebühren"})
+        await turn(anna, "off")
+        german.unlink()
+        assert not (await turn(anna, "mine")).offered
+        assert "pack deu" in ((await again(anna, item)).warning or "")
+        assert await words(anna, item) == ["Gebühren"]
+        assert (await again(anna, item, confirmed=True)).files == 1
+
+
+async def test_a_recording_with_a_transcript_is_not_offered_and_unknown_bytes_are_named(tmp_path):
+    (subtitles := (talk := recording(tmp_path)).with_suffix(".vtt")).write_text(VTT, encoding="utf-8")
+    (film := tmp_path / "film.mp4").write_bytes(bytes(range(1, 99)) + bytes(99))
+    async with (anna := Inside("Anna", tmp_path)).running() as daemon:
+        for file in (talk, subtitles, film):
+            await publish(anna, file, "private")
+        [failed] = (await turn(anna, "mine")).failed
+        assert failed.problem == "it is damaged, or of an unknown format"
+        await daemon.social.settings.set("speech_model", "tiny")
+        await settle()
+        assert (await daemon.library.recognition.state()).offered == 1
+        assert await again(anna) == AgainQueued(1)
+
+
+def test_the_command_takes_one_file_or_all_and_asks_after_an_erasure(tmp_path, monkeypatch, english):
+    def queued(*words: str, text: str | None = None) -> str:
+        done = anna.run("config", "recognise-again", *words, text=text)
+        settle_nodes()
+        return done.stdout + done.stderr
+
+    with running(anna := InsideNode("Anna", tmp_path)):
+        anna.pkn("team", "new", "aero")
+        anna.pkn("config", "set", "recognise", "mine")
+        for name, audience in (("ours", "aero"), ("mine", "private")):
+            picture_of(name, (300, 160)).save(file := tmp_path / f"{name}.png")
+            anna.pkn("publish", str(file), "--to", audience)
+        settle_nodes()
+        anna.publish("# Zoo\n\nThe walrus", "--to", "aero")
+        anna.pkn("erase", "--words", "walrus", "--team", "aero", "--yes")
+        assert "either ITEM or --all" in queued("mine.png", "--all")
+        assert queued("mine.png").strip() == "1 file will be recognised again"
+        assert "1 file will be" in (said := queued("--all")) and "'ours.png'" in said and "add --yes" in said
+        assert queued("--all", "--yes").strip() == "2 files will be recognised again"
+        monkeypatch.setattr("pkn_cli.commands.config.can_ask", lambda: True)
+        assert "0 files will be" in queued("ours.png", text="n\n")
+        assert "1 file will be" in queued("ours.png", text="y\n")
+        (tmp_path / "deu.traineddata").symlink_to(english)
+        anna.pkn("config", "set", "scan_languages", "de")
+        settle_nodes()
+        assert anna.pkn("status")["recognition"]["offered"] == 2
+        assert "0 files will be" in queued("--decline")
+        assert anna.pkn("status")["recognition"]["offered"] == 0
+
+
+async def test_a_pack_that_is_installed_later_is_offered_once(tmp_path, english):
     async with wiki(tmp_path, "Anna") as (anna,):
         await anna.daemon.social.settings.set("scan_languages", "de")
         item = await misread(anna, tmp_path / "a.pdf", {"Good night": "Goo"})

@@ -122,6 +122,10 @@ async def _item(request: web.Request) -> web.StreamResponse:
         links_digest=digests[0],
         comments_digest=digests[1],
         may_edit=may_edit(detail),
+        may_recognise=detail.recognition is not None
+        and await face.library.recognition.may_repeat(
+            (detail.recordings[0] if detail.recordings else detail).id
+        ),
         measures=measures(detail),
     )
 

@@ -191,7 +191,8 @@ async def _change_recognition(request: web.Request) -> web.StreamResponse:
     if files := field(fields, "files"):
         await face.social.settings.set("recognise", files)
         return go_to("/recognition")
-    flags = (bool(field(fields, name)) for name in ("all", "decline", "confirmed"))
-    asked = recognition.AgainRequest(field(fields, "item") or None, *flags)
+    everything, decline, confirmed = (bool(field(fields, name)) for name in ("all", "decline", "confirmed"))
+    item, warning_id = (field(fields, name) or None for name in ("item", "warning_id"))
+    asked = recognition.AgainRequest(item, everything, decline, confirmed, warning_id)
     queued = await face.library.recognition.again(asked)
     return go_to("/recognition") if asked.decline else await _recognition(request, asked=asked, queued=queued)

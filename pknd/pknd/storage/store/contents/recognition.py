@@ -129,12 +129,29 @@ def note_outcome(db: sqlite3.Connection, held: Held, job: Job, *, offer: bool) -
     )
 
 
-def note_engines(db: sqlite3.Connection, names: Mapping[str, str]) -> None:
-    """Offer the finished files of a kind again if its languages or its model have changed."""
+def note_engines(db: sqlite3.Connection, names: Mapping[str, str], lacking: Collection[str]) -> None:
+    """Offer the finished files of a kind again if its languages or its model have changed.
+
+    `lacking` are the wanted packs that are not installed. The loss of one promises no better reading.
+    """
     for kind, name in names.items():
-        if RECOGNISED_WITH.of(kind).get(db) not in (None, name):
+        earlier = RECOGNISED_WITH.of(kind).get(db) or name
+        if earlier != name and set(earlier.split("+")).isdisjoint(lacking):
             db.execute("UPDATE recognition SET is_offered = 1 WHERE is_done AND kind = ?", (kind,))
         RECOGNISED_WITH.of(kind).put(db, name)
+
+
+def note_transcribed(db: sqlite3.Connection, recordings: Collection[Cid]) -> None:
+    db.executemany(
+        "UPDATE recognition SET is_offered = 0, no_words = NULL"
+        " WHERE record = (SELECT rowid FROM record WHERE id = ?)",
+        zip(recordings),
+    )
+
+
+def is_queued(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
+    query = f"SELECT 1 {_QUEUE} AND recognition.record = :row"
+    return db.execute(query, {**scope.values, "row": held.rowid}).fetchone() is not None
 
 
 def queued_rows(db: sqlite3.Connection, scope: Scope, *, offered: bool = False) -> list[int]:
