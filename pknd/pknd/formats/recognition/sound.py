@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from functools import partial
+from itertools import chain, islice
 
 import numpy as np
 
@@ -40,6 +43,29 @@ def windows(
 ) -> Iterator[tuple[int, int, bytes]]:
     """Yield the first second, the end and the words of each window. Raises FileFailed or NoSound."""
     tracks = _tracks(runner, ffmpeg, read, size)
+    mixed = partial(_mixed_windows, runner, ffmpeg, read, size, start, stop, hear)
+    with closing(mixed(tracks)) as found:
+        try:
+            first = list(islice(found, 1))
+        except FileFailed:
+            if len(tracks) == 1:
+                raise
+            # An iPhone adds a spatial track, for which ffmpeg has no decoder.
+            yield from mixed(tracks[:1])
+        else:
+            yield from chain(first, found)
+
+
+def _mixed_windows(
+    runner: Runner,
+    ffmpeg: str,
+    read: Read,
+    size: int,
+    start: int,
+    stop: int | None,
+    hear: Callable[[bytes], bytes],
+    tracks: list[int],
+) -> Generator[tuple[int, int, bytes], None, None]:
     # The first filter fills gaps in a film's sound, so that samples count its time.
     filters = f"aresample={RATE}:async=1:first_pts=0,aformat=channel_layouts=stereo"
     graph = "".join(f"[0:a:{track}]{filters}[t{track}];" for track in tracks)

@@ -52,6 +52,11 @@ def test_a_stretch_of_a_film_without_a_brand(tmp_path: Path) -> None:
     assert heard(data, 3, 7) == (4, {400})
 
 
+def test_a_track_without_a_decoder_spares_the_first(tmp_path: Path) -> None:
+    data = film(tmp_path / "spatial.mov", "-map 1 -map 2 -c:a:1 pcm_s16le").replace(b"sowt", b"apac")
+    assert heard(data) == (10, {400})
+
+
 def test_silence_is_told_from_a_film_without_sound(tmp_path: Path) -> None:
     with pytest.raises(FileFailed, match="silent"):
         heard(film(tmp_path / "silent.mp4", "-map 3"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 import subprocess
 from contextlib import closing
@@ -156,6 +157,15 @@ async def test_a_colleague_finds_a_spoken_word_and_silence_gives_none(tmp_path: 
 
 
 @pytest.mark.needs("speech")
+async def test_a_film_whose_sound_ends_early_is_named(tmp_path: Path) -> None:
+    film = speech(tmp_path / "meeting.mp4", {1: "The elephant is sleeping in the garden."}, *FILM)
+    async with (anna := Inside("Anna", tmp_path)).running():
+        await publish(anna, film, "private")
+        [file] = (await turn_on(anna, speech_model="tiny")).failed
+        assert re.fullmatch(r"its sound ends at 0:0\d of 0:50", file.problem) and await hits(anna, "elephant")
+
+
+@pytest.mark.needs("speech")
 async def test_no_sentence_is_lost_where_a_talk_is_cut_into_windows(tmp_path: Path) -> None:
     sentences = (
         "Please close the window before you leave the office because it may rain during the night.",
@@ -261,9 +271,7 @@ async def test_poor_readings_get_a_second_attempt_and_the_rest_is_named(tmp_path
             assert outcome and outcome.result == result and reason in outcome.reason
 
 
-@pytest.mark.needs("tesseract")
-async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None:
-    stamp = "Copy from the town archive"
+def stamped_scan(file: Path, stamp: str) -> Path:
     document = pypdfium2.PdfDocument(pdf(stamp))
     page, picture = document[0], pypdfium2.PdfImage.new(document)
     height = page.get_height()
@@ -272,9 +280,25 @@ async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None
     picture.set_matrix(pypdfium2.PdfMatrix().scale(1.2 * height, 0.6 * height))
     page.insert_obj(picture)
     page.gen_content()
-    document.save(tmp_path / "wide.pdf")
+    document.save(file)
+    return file
+
+
+@pytest.mark.needs("release")
+def test_a_stamped_scan_that_0_6_stored_is_named_while_recognition_is_off(tmp_path: Path) -> None:
+    with running(old := ReleasedNode("Anna", tmp_path, "0.6.0")):
+        item = old.pkn("publish", str(stamped_scan(tmp_path / "wide.pdf", "Copy")))["item"]
+        assert not old.pkn("show", item).get("missing_text")
+    with running(anna := InsideNode("Anna", tmp_path)):
+        settle_nodes()
+        assert "as in a scan" in anna.pkn("show", item)["missing_text"]
+
+
+@pytest.mark.needs("tesseract")
+async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None:
+    stamp = "Copy from the town archive"
     async with (anna := Inside("Anna", tmp_path)).running():
-        item = await publish(anna, tmp_path / "wide.pdf", "private")
+        item = await publish(anna, stamped_scan(tmp_path / "wide.pdf", stamp), "private")
         await turn_on(anna)
         text = (await shown(anna, item)).document_text or ""
         assert "shed will be repaired" in text and text.count(stamp) == 1

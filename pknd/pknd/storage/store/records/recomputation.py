@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.file_formats import LAID_OUT
+from pkn_protocol.file_formats import LAID_OUT, PDF
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
@@ -115,6 +115,11 @@ def _reread_document(db: sqlite3.Connection, held: Held) -> None:
         _mark_unread(db, held)
 
 
+def _reread_pdf(db: sqlite3.Connection, held: Held) -> None:
+    if (kind := document_of(held.record)) and kind.media_type == PDF:
+        _mark_unread(db, held)
+
+
 def _reread_office_file(db: sqlite3.Connection, held: Held) -> None:
     kind, body = document_of(held.record), held.record.body
     # A mail may have such a file attached.
@@ -206,7 +211,7 @@ _WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AN
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
     "comment_links": Recomputation(f"{_RECORDS} kind = 'comment'", _copy_fields),
-    # These five mark texts for the background reader.
+    # These six mark texts for the background reader.
     "web_pages": Recomputation(
         _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
     ),
@@ -216,6 +221,7 @@ RECOMPUTATIONS = {
         "SELECT doc FROM document_text UNION SELECT doc FROM whole_document", _each(_reread_office_file)
     ),
     "transcripts": Recomputation("SELECT doc FROM whole_document", _each(_reread_transcript)),
+    "stamped_scans": Recomputation("SELECT doc FROM document_text WHERE problem IS NULL", _each(_reread_pdf)),
     "documents": Recomputation(f"{_RECORDS} head AND shown", _index_documents),
     "item_parts": Recomputation(
         f"{_RECORDS} kind IN ({ITEM_KIND_LIST}) EXCEPT SELECT record FROM version WHERE NOT is_distinct",
