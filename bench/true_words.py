@@ -3,6 +3,9 @@
 `PKN_BENCH_RECOGNITION` names a folder with `pages/` (HTML files, or links to them) and `papers/` (PDFs with
 text). Chromium shows each page light and dark, at one and two device pixels, and its DOM gives the words.
 The middle page of each paper is drawn with blur and grain, in four turns and skewed.
+
+Choose forms and pages with sidebars, since tesseract alone reads running text well. Save a program's web
+interface as MHTML. Words in fields, in pictures or behind a dialog count as false.
 """
 
 from __future__ import annotations

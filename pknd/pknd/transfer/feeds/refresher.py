@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sqlite3
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
+from itertools import chain
 from urllib.parse import urlsplit
 
 from pkn_protocol.control.errors import ErrorCode
@@ -42,6 +44,10 @@ LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 _HOSTS_AT_ONCE = 4
 _LOOK_AGAIN_SECONDS = 60.0
 _CATCH_UP_SECONDS = 20.0
+_TOKEN = re.compile(r"(?=[A-Za-z]*\d)[A-Za-z\d]{6,}|[A-Za-z]{16,}")
+"""A part of a path that may be a subscriber's key."""
+_PUBLIC_KEYS = ("feed", "format")
+"""WordPress and Squarespace name their public feeds by these parameters."""
 
 
 @value_class
@@ -227,6 +233,11 @@ class Refresher:
             if _without_secrets(facts.moved_to) in own:
                 return answer, facts
             url = str(with_login(web_address(facts.moved_to), feed.url))
+            if _loses_access(feed.url, url):
+                log.event(
+                    "feeds.not_moved", feed=feed.number, error="the new address lacks the login or token"
+                )
+                return answer, facts
             there, new = await self._fetched(StoredFeed(0, url), answer.place)
             if (
                 new is None
@@ -238,8 +249,8 @@ class Refresher:
             log.event("feeds.not_moved", feed=feed.number, error=error.message)
             # "Not modified" would prevent the next try.
             return replace(answer, validators=Validators()), facts
-        # An abandoned address has fallen behind.
-        if facts.entries and (new.entries[0].time or 0) < (facts.entries[0].time or 0):
+        # It may be abandoned, or be the public part of a paid show.
+        if _lacks_episodes(new, facts) or _loses_access(feed.url, there.moved_to or url):
             return replace(answer, validators=Validators()), facts
         return replace(there, moved_to=there.moved_to or url), new
 
@@ -275,6 +286,25 @@ def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:
 def _without_secrets(url: str) -> str:
     """A subscriber's feed may name itself without the password or token."""
     return str(web_address(url).with_user(None).with_query(None))
+
+
+def _loses_access(old: str, new: str) -> bool:
+    """Tell whether a new address lacks a login or a possible token, whatever episodes it lists."""
+    before, after = web_address(old), web_address(new)
+    values = (value or key for key, value in before.query.items() if key not in _PUBLIC_KEYS)
+    tokens = (before.user, before.password, *values, *_TOKEN.findall(before.path))
+    kept = (after.user, after.password, *chain(*after.query.items()), *_TOKEN.findall(after.path))
+    return not set(filter(None, tokens)).issubset(kept)
+
+
+def _lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
+    ids, titles = {one.id for one in new.entries} - {""}, {(one.title, one.time) for one in new.entries}
+    # pkn has not read the entries before this time.
+    since = (new.entries[-1].time or 0) if new.older else 0
+    return any(
+        one.id not in ids and (one.title, one.time) not in titles and (one.time or since) >= since
+        for one in old.entries
+    )
 
 
 def _host(url: str) -> str:

@@ -6,6 +6,7 @@ import asyncio
 import re
 import sqlite3
 from collections.abc import AsyncIterator
+from email.utils import formatdate
 from pathlib import Path
 
 import pytest
@@ -315,3 +316,47 @@ async def test_a_show_comes_with_its_old_episodes_and_counts_the_rest(anna: Insi
     site.answers["/"] = told(rss(*episodes))
     added = await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/")))
     assert (added.entries, added.older) == (500, 600)
+
+
+@pytest.mark.parametrize(
+    ("paid", "public"),
+    [("/feed?auth=secret", (1, 2, 3)), ("/u/k7Qx92ma/feed", (1, 2, 3)), ("/members", (1, 3))],
+)
+async def test_a_paid_show_does_not_move_to_the_public_one(
+    anna: Inside, site: Site, paid: str, public: tuple[int, ...]
+) -> None:
+    moved = f"<itunes:new-feed-url>{site.url('/public')}</itunes:new-feed-url>"
+    site.answers[paid] = site.answers[paid.partition("?")[0]] = told(rss(moved, entry(1), entry(2)))
+    site.answers["/public"] = told(rss(*map(entry, public)))
+    await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url(paid)))
+    await refreshed(anna.daemon)
+    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    assert (followed.url, followed.entries) == (site.url(paid), 2)
+
+
+async def test_a_show_with_a_password_does_not_move_to_another_site(anna: Inside, site: Site) -> None:
+    async with serving() as public:
+        public.answers["/"] = told(rss(entry(1), entry(2)))
+        site.answers["/"] = told(
+            rss(f"<itunes:new-feed-url>{public.url('/')}</itunes:new-feed-url>", entry(1))
+        )
+        await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/").replace("://", "://anna:pw@")))
+        [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+        assert followed.entries == 1 and not public.requests
+
+
+@pytest.mark.slow
+async def test_old_episodes_that_were_never_taken_come_without_news(anna: Inside, site: Site) -> None:
+    def episode(number: int) -> str:
+        return entry(number, more=ENCLOSURE.replace("1", str(number)))
+
+    # Release 0.6 took only the newest 100. Episode 38 has expired since, when episode 138 displaced it.
+    site.answers["/"] = told(rss(*map(episode, range(39, 138))))
+    await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/")))
+    await settle()
+    new = re.sub("<pubDate>[^<]*", f"<pubDate>{formatdate(anna.now() / 1000 + 60)}", episode(138))
+    site.answers["/"] = told(rss(*map(episode, range(138)), new))
+    await refreshed(anna.daemon)
+    await settle()
+    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    assert (followed.entries, followed.unread) == (138, 100)

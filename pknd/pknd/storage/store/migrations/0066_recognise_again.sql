@@ -11,4 +11,6 @@ UPDATE recognition SET no_words = 'an earlier version of pkn found none'
     WHERE is_done AND problem IS NULL AND record NOT IN (SELECT doc FROM document_text) AND NOT EXISTS
     (SELECT 1 FROM record WHERE mark = 'words' AND item = (SELECT item FROM record WHERE rowid = recognition.record));
 UPDATE recognition SET agreed = x'', is_offered = kind = 'scan' OR coalesce(problem, no_words) NOT NULL WHERE is_done;
+-- "Not modified" would withhold the old episodes that pkn now takes.
+UPDATE feed SET etag = NULL, modified = NULL;
 REPLACE INTO recomputation (name) VALUES ('transcripts'), ('stamped_scans');

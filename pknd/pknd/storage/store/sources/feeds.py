@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import MARK as WORDS
 from pkn_protocol.values import value_class
+from pknd.formats.media.feed_facts import MOST_ENTRIES
 from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses
 from pknd.storage.store.rows import parts, select_in
 from pknd.storage.store.settings import OWNER_SQL
@@ -44,6 +45,13 @@ _MARKED = (
     " OR EXISTS (SELECT 1 FROM record WHERE item = file.item AND head AND expires IS NULL)"
 )
 """SQL for the items with a remark of the user, and the entries with a remarked or edited download."""
+_IS_ARCHIVED = (
+    "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
+    " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
+    " (SELECT 1 FROM feed_entry AS other CROSS JOIN record AS new ON new.id = other.record"
+    f"  WHERE other.feed = own.feed AND new.dated > old.dated LIMIT 1 OFFSET {MOST_ENTRIES - 1})"
+)
+"""SQL for an episode that is older than the subscription, and not among its show's newest."""
 _IS_LOST = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
@@ -278,6 +286,8 @@ def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
 def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:
     """Tell whether an item is a new feed entry. A later version counts only if it replaces an unseen one."""
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
+        return False
+    if db.execute(_IS_ARCHIVED, (item,)).fetchone():
         return False
     unseen = "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"
     return not later or db.execute(unseen, (item,)).fetchone() is not None
