@@ -28,7 +28,7 @@ from PIL import Image, ImageFilter
 from bench.report import Figure, Skipped
 from pknd.base.worker import ONE_THREAD
 from pknd.formats.media.reader import MediaReader
-from pknd.formats.recognition.programs import Runner
+from pknd.formats.recognition import programs
 from pknd.formats.recognition.scans import Tesseract
 from tests.support.chromium import PROGRAM, launched
 
@@ -63,8 +63,10 @@ def run() -> Iterator[Figure]:
     if not inputs.is_dir():
         raise Skipped("PKN_BENCH_RECOGNITION names no folder")
     os.environ.update(ONE_THREAD)
+    # As for the bare engine. On a busy machine a page would outlast the idle reader, which then starts again.
+    programs.NICENESS = 0
     sums, reader = defaultdict[str, Counter[tuple[str, str]]](Counter), MediaReader()
-    engine = Tesseract(Runner(), reader, ["en"])
+    engine = Tesseract(programs.Runner(), reader, ["en"])
     with TemporaryDirectory() as name:
         for group, file, texts in [*screenshots(inputs, Path(name)), *scans(inputs, Path(name))]:
             for side in ("pkn", "bare"):
