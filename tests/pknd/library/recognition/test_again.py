@@ -6,6 +6,7 @@ import re
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any
 
 import pypdfium2  # type: ignore[import-untyped]
 import pytest
@@ -85,7 +86,7 @@ async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
     return item
 
 
-async def again(person: Inside, item: str | None = None, **flags: bool) -> AgainQueued:
+async def again(person: Inside, item: str | None = None, **flags: Any) -> AgainQueued:
     queued = await person.daemon.library.recognition.again(AgainRequest(item, **flags))
     await settle()
     return queued
