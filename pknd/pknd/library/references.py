@@ -11,6 +11,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import new_item_within, notice_of, shown_item_of
@@ -113,6 +114,8 @@ def _with_title(db: sqlite3.Connection, typed: str, *, trashed: bool = False) ->
     # Nobody can take the place of a missing item by a title that is its id.
     is_id = without_address(typed).strip().lower().startswith((_BEGINNING, "pkn:"))
     found = [] if is_id else titled(db, " ".join(typed.split()), trashed=trashed)
+    # The copy that went with an answer has its note's title.
+    found = [held for held in found if not is_enclosure(held.record)] or found
     if len(found) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,

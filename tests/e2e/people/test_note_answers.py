@@ -136,6 +136,14 @@ def test_a_private_note_answers_and_the_conversation_goes_on(three, tmp_path):
 
 
 @pytest.mark.slow
+def test_a_title_still_names_the_note_whose_copy_was_sent(three):
+    _, _, bea = three
+    note = bea.pkn("show", "Repair log")["item"]
+    do(bea, "answer", pass_on(three)[1], "--with", "Repair log", "--yes")
+    assert bea.pkn("show", "Repair log")["item"] == note
+
+
+@pytest.mark.slow
 def test_a_team_is_asked_with_consent_and_reads_no_enclosure(three, tmp_path):
     anna, carla, bea = three
     with running(chris := InsideNode("Chris", tmp_path)):
