@@ -177,9 +177,9 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
     )
     # A member erases their own page, file or comment in a team by a retraction.
     is_teams = retraction is not None and name_in(retraction.record.audience or "") is not None
-    relayed = (_relayed_author(db, cid) for _, cid, kind in rows if kind == RELAYED)
+    relayed = {_relayed_author(db, cid) for _, cid, kind in rows if kind == RELAYED}
     # The user's retracted comment leaves this disk only with the relay that carries it.
-    is_own = (me := OWNER.get(db)) == author or me in relayed
+    is_own = OWNER.get(db) in {author, *relayed}
     removal = remove_records(db, [rowid for rowid, _, _ in rows])
     if owner:
         forget_sources(db, item)
