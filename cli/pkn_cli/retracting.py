@@ -116,10 +116,11 @@ def _unconfirmed(what: tuple[str, ...], request: RetractRequest) -> Failure:
     named = (*what, *(() if request.circle is None else ("--team", request.circle)))
     given = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
     verb, doing = ("erase", "erasing") if _is_erasure(request) else ("retract", "retracting")
+    words = "" if request.words is None else "--dry-run shows the hits; with the words on standard input, "
     return Failure(
         "usage",
         f"{doing} {given} cannot be undone, and there is no terminal to ask on",
-        f"confirm with: {typed(f'{verb} {given} --yes')}",
+        f"{words}confirm with: {typed(f'{verb} {given} --yes')}",
         status=Exit.WRONG_USAGE,
     )
 

@@ -179,9 +179,9 @@ def _print_version(*, as_json: bool) -> None:
 def pkn(context: click.Context, home: str | None) -> None:
     """Keep, find and share what you know with the people around you, without a server.
 
-    ITEM is the beginning of an item's id, 4 characters or more. PERSON is the name that you gave somebody, or
-    the beginning of their key. Lists show both. On a terminal you can also type a line number of the last
-    list: pkn show 2.
+    ITEM is a title, or the beginning of an id, 4 characters or more. PERSON is the name that you gave
+    somebody, or the beginning of their key. Lists show both. On a terminal you can also type a line number of
+    the last list: pkn show 2.
 
     Every command takes --json. Exit status: 0 done, 1 failed, 2 wrong usage, 3 your daemon is not running.
     """
