@@ -168,6 +168,7 @@ class NetworkWing:
         self._hiding: Hiding = Hiding(env, config, people, self.host, changes, reach.memory)
         self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
+        self._last_reach = config.config.reach
         self._discovering = asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joining(env, people, channel, self.introducers, changes, ways, self.directory, lookout)
@@ -371,6 +372,9 @@ class NetworkWing:
             await self._close_strangers(dialled_too=True)
             await self._discover()
             self.dialer.retry_all()
+        if config.reach != self._last_reach:
+            self._last_reach = config.reach
+            await self.directory.recall()
         await self.sync.use_room()
         await self.reach.consent_changed()
 

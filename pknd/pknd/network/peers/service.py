@@ -35,7 +35,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Way
 from pknd.network.channel.tunnels import ProxyFailed
-from pknd.network.peers.address_book import INVITATION, AddressBook, AddressEntry
+from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
@@ -223,17 +223,21 @@ class PeerDirectory:
         await self.remember(connection, is_wanted=True)
 
     async def recall(self) -> None:
-        """Dial the devices of earlier runs again."""
+        """Dial the devices of earlier runs again. Their public addresses count only if reach is direct."""
         rows = await self._env.store.read(peers)
+        is_direct = self._config.config.reach == "direct"
         for row in reversed(rows):  # the devices met last come first
             self._candidates.met(row.device, row.author)
         for row in rows:
+            if not is_direct:
+                self._dialer.book(row.device).set_public(None)
             # The user's other computers add to `addresses` alone.
-            book = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None)) | row.book
+            book: SavedBook = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None))
+            book |= {to: saved for to, saved in row.book.items() if is_direct or saved[0] != PUBLIC}
             self._dialer.add(
                 row.device, [AddressEntry(parse_address(to), *book[to]) for to in book], row.found
             )
-            if row.public_address:
+            if row.public_address and is_direct:
                 self._dialer.book(row.device).set_public(parse_address(row.public_address))
 
     async def remember(self, connection: Connection, *, is_wanted: bool = False) -> None:

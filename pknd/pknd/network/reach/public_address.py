@@ -34,11 +34,14 @@ class PublicAddresses:
         return parse_address(text) if (text := self.config.config.public_address) else None
 
     def for_peer(self, connection: Connection) -> m.Endpoint | None:
-        return own if (own := self.own()) and self._is_shared(connection) else None
+        is_open = self.config.config.reach == "direct" or connection.route.way is Way.DIALLED
+        return own if (own := self.own()) and is_open and self.friends.relies_on(connection) else None
 
     async def take(self) -> None:
         """Keep what peers have named. A message may come before the news that its sender is a colleague."""
-        for connection in list(filter(self._is_shared, self.heard)):
+        if self.config.config.reach != "direct":
+            return  # A dial to the address would show its owner where this computer is.
+        for connection in list(filter(self.friends.relies_on, self.heard)):
             if told := self.heard.pop(connection, None):
                 await self._keep(connection, public_address_of(connection, told))
 
@@ -49,7 +52,3 @@ class PublicAddresses:
             self.dialer.book(device).set_public(address)
             text, book = join_address(*address) if address else None, saved_book(self.dialer.book(device))
             await self.env.store.write(lambda db: save_public_address(db, device, text, book))
-
-    def _is_shared(self, connection: Connection) -> bool:
-        is_open = self.config.config.reach == "direct" or connection.route.way is Way.DIALLED
-        return is_open and self.friends.relies_on(connection)
