@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import ipaddress
+import socket
 from collections.abc import Iterable
 
 from pkn_protocol.invitations.invitation import Address
-from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
+from pknd.base import log
 from pknd.network.peers.mdns import interface_addresses, interface_addresses_6
 
+_MOST_NAME_CHARS = 34
+"""A team's link has room for no longer name."""
+_RESOLVE_SECONDS = 5.0
 _MOST_IPV4 = 3
 _MOST_IPV6 = 2
 _OFTEN_VIRTUAL = ipaddress.ip_network("172.16.0.0/12")
@@ -35,6 +41,32 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     ipv4 = sorted((ip for ip in usable if ip.version == 4), key=lambda ip: ip in _OFTEN_VIRTUAL)
     ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
     return tuple(Address(str(ip), port) for ip in (*ipv4[:_MOST_IPV4], *ipv6[:_MOST_IPV6]))
+
+
+def is_too_long(address: Address) -> bool:
+    return len(address.host) > _MOST_NAME_CHARS and not is_ipv6(address.host)
+
+
+async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:
+    """Replace each name that is too long for an invitation by its public IP address, if it has one.
+
+    The guest learns the name itself after joining.
+    """
+    short = []
+    for address in addresses:
+        hosts = await _resolve_public(address.host) if is_too_long(address) else [address.host]
+        short += [Address(host, address.port) for host in hosts[:1]]
+    return short
+
+
+async def _resolve_public(name: str) -> list[str]:
+    try:
+        async with asyncio.timeout(_RESOLVE_SECONDS):
+            found = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
+    except OSError as error:
+        log.event("invitation.name_unresolved", host=name, error=str(error) or "no answer")
+        return []
+    return sorted(filter(is_public, (str(to[0]) for *_, to in found)), key=is_ipv6)
 
 
 def is_local(addresses: Iterable[Address]) -> bool:

@@ -13,6 +13,7 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
+from pknd.network.invitations.addresses import is_too_long
 from pknd.network.reach.public_address import public_address_of
 from pknd.network.reach.requests import Declined, granted
 from pknd.network.reach.service import Reach
@@ -33,7 +34,7 @@ class Introducers:
             if not (told.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
             is_outside = is_public(connection.address) or connection.route.tunnel is not None
-            if named := public_address_of(connection, told):
+            if (named := public_address_of(connection, told)) and not is_too_long(Address(*named)):
                 yield Address(*named)
             elif connection.outbound and connection.route.way is Way.DIALLED and is_outside:
                 yield Address(*connection.remote)

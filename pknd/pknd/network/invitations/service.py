@@ -25,7 +25,7 @@ from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.network.invitations.addresses import is_local
+from pknd.network.invitations.addresses import is_local, shorten_addresses
 from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.lookout import Lookout
@@ -119,7 +119,15 @@ class InvitationDesk:
         # Further addresses of the local network give way to those for the internet.
         own = self._addresses()
         servers = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))
-        named = (*given, *self._introducers.named_address(), *servers[:1])
+        setting = self._introducers.named_address()
+        public = await shorten_addresses(setting)
+        if setting and not (public or given):
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f'"{setting[0].host}" is too long for an invitation, and has no public IP address here',
+                "set public_address to the IP address, or give that address with the invitation",
+            )
+        named = (*given, *public, *await shorten_addresses(servers[:1]))
         first = fitting_addresses(
             (*named, *own[:1], *self._introducers.public_addresses()), pin=pin, mailbox=mailbox
         )

@@ -417,13 +417,13 @@ def fetching_of(progress: Progress) -> Fetching | None:
     return Fetching(progress.come, progress.known) if progress.known else None
 
 
-def parse_address(text: str) -> tuple[str, int]:
+def parse_address(text: str, default_port: int = DEFAULT_PORT) -> tuple[str, int]:
     """Parse host and port of HOST[:PORT] or [IPv6][:PORT].
 
     Raises:
         DomainError: it is neither.
     """
-    host, port = text.strip(), str(DEFAULT_PORT)
+    host, port = text.strip(), str(default_port)
     if host.startswith("["):
         host, _, rest = host[1:].partition("]")
         port = rest.removeprefix(":") or port

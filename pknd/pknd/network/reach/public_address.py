@@ -6,12 +6,14 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import may_keep
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.network import Network
 from pknd.network.channel.route import Way
 from pknd.network.peers.address_book import PUBLIC, AddressEntry
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.service import join_address, parse_address, saved_book
 from pknd.network.reach.friends import Friends
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.peers import save_public_address
 
@@ -26,12 +28,14 @@ class PublicAddresses:
 
     env: Environment
     config: ConfigFile
+    network: Network
     friends: Friends
     dialer: Dialer
     heard: dict[Connection, m.Present]
 
     def own(self) -> m.Endpoint | None:
-        return parse_address(text) if (text := self.config.config.public_address) else None
+        text = self.config.config.public_address
+        return parse_address(text, self.network.port or DEFAULT_PORT) if text else None
 
     def for_peer(self, connection: Connection) -> m.Endpoint | None:
         is_open = self.config.config.reach == "direct" or connection.route.way is Way.DIALLED

@@ -54,7 +54,8 @@ class ReachReport:
         friends, addresses = self.reach.friends, self.reach.addresses
         if self.network.absent:
             return Reachability("closed", "not reachable: it waits for its address")
-        if named := self.config.config.public_address:
+        if own := self.reach.public.own():
+            named = join_address(*own)
             return Reachability(
                 "open", f"reachable at {named}, says the setting public_address", address=named
             )

@@ -77,7 +77,7 @@ class Reach:
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
         self._colleagues = ColleagueAddresses(config, people, memory, dialer, candidates)
-        self.public = PublicAddresses(env, config, friends, dialer, {})
+        self.public = PublicAddresses(env, config, network, friends, dialer, {})
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
         self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
         self.connections = connections = Connections(network, friends, direct, requests, tasks)

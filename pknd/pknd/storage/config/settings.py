@@ -34,8 +34,8 @@ from pknd.storage.config.rule import SettingRule, number_within
 # A few settings; anything longer is not ours.
 CONFIG_BYTES = 64 * 1024
 DEFAULT_PORT = 7867
-# A team's link has room for no longer name.
-_PUBLIC_NAME_CHARS = 34
+# The longest name in the DNS (RFC 1035).
+_HOST_CHARS = 253
 _GIB = 2**30
 # Without `max_disk`: a tenth of the volume within these.
 _AUTO_SHARE = 10
@@ -170,10 +170,11 @@ def _listen(text: str) -> Listen:
 def _public_address(text: str) -> str:
     parts = urlsplit(f"//{text.strip()}")
     host, port = parts.hostname or "", DEFAULT_PORT if parts.port is None else parts.port
-    fits = ":" in host or len(host) <= _PUBLIC_NAME_CHARS
+    fits = len(host) <= _HOST_CHARS
     if parts.netloc != text.strip() or "@" in text or not (fits and may_keep(host, port, named_at="::1")):
         raise ValueError
-    return str(Listen(host, port))
+    address = str(Listen(host, port))
+    return address.rpartition(":")[0] if parts.port is None else address
 
 
 def _switch(text: str) -> bool:
@@ -277,10 +278,10 @@ SETTINGS: dict[str, SettingRule] = {
     "public_address": SettingRule(
         _public_address,
         "none",
-        f"HOST or HOST:PORT; HOST has at most {_PUBLIC_NAME_CHARS} characters, PORT is 443 or above 1023",
+        "HOST or HOST:PORT; PORT is 443 or above 1023",
         'public_address = "pkn.example.org:7867"',
         "Address at which others reach this machine from anywhere. It goes into invitations, and friends and "
-        "colleagues keep it.",
+        "colleagues keep it. Without a port it means the one that pknd listens on.",
         open_ended=True,
     ),
     "mdns": SettingRule(
