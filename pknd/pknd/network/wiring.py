@@ -113,6 +113,7 @@ class NetworkWing:
             describe=candidates.describe,
             shuns=lambda key: self._hiding.shuts_out(candidates.author(key)),
             wall=env.now,
+            misfiled=lambda *found: self.late_writes.begin(self.directory.refile_address(*found)),
         )
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
@@ -120,7 +121,7 @@ class NetworkWing:
         channel.is_denied = self.discovery.is_denied
         self._lookout = lookout = Lookout(env.monotonic)
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
-        self.directory = PeerDirectory(
+        self.directory: PeerDirectory = PeerDirectory(
             env,
             config,
             people,

@@ -32,3 +32,11 @@ class ChannelError(Exception):
         super().__init__(reason)
         self.code = code
         self.reason = reason
+
+
+class OtherDevice(ChannelError):
+    """The certificate at a dialled address is that of `device`, and another was expected."""
+
+    def __init__(self, device: bytes) -> None:
+        super().__init__(CloseCode.WRONG_DEVICE, "another device answers at this address")
+        self.device = device

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from hashlib import sha256
 
 from pkn_protocol.channel.codec import encode_message
-from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode, OtherDevice
 from pkn_protocol.channel.messages import Close, Envelope, Hello, Message, Proof, Welcome
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
@@ -95,7 +95,7 @@ class ClientHandshake:
         known: Callable[[], bytes | None] = lambda: None,
     ) -> None:
         if expected is not None and certificate_key != expected:
-            raise ChannelError(CloseCode.WRONG_DEVICE, "another device answers at this address")
+            raise OtherDevice(certificate_key)
         self._local = local
         self._token = token
         self._person = person

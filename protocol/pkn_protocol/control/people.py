@@ -39,8 +39,8 @@ class Announcement(StrEnum):
 class PeerAddress:
     """An address with its last success and its last error, at `worked` and `failed` in ms since the epoch.
 
-    `origin` is a value of `Found`, `invitation`, or `public` for the peer's own setting. `failing` says that
-    the error came last, and `hint` is its next step.
+    `origin` is a value of `Found`, `invitation`, `public` for the peer's own setting, or `earlier` if an
+    earlier release noted it. `failing` says that the error came last, and `hint` is its next step.
     """
 
     address: str

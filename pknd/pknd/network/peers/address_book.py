@@ -72,6 +72,13 @@ class AddressBook:
         self._keep(entry for entry in self.entries if entry.origin != PUBLIC or entry.address == address)
         self.add([AddressEntry(address, PUBLIC)] if address else [])
 
+    def is_unproven(self, address: Address) -> bool:
+        """Tell whether only an invitation ties an address to this peer. A team's link names others' too."""
+        return any(e.address == address and e.origin == INVITATION and not e.worked for e in self.entries)
+
+    def remove(self, address: Address) -> None:
+        self._keep(entry for entry in self.entries if entry.address != address)
+
     def note_success(self, address: Address, now: int) -> None:
         self._lead = address
         self._keep(

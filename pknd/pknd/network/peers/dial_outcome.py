@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode, OtherDevice
 from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.network.channel.tunnels import ProxyFailed
 
@@ -54,6 +55,8 @@ class DialFailure:
     problem: str
     advice: str = ""
     code: NoticeCode | None = None
+    answered: DeviceId | None = None
+    """The device that answered in place of the expected one."""
 
     def sentence(self) -> Notice:
         return Notice("; ".join(filter(None, (self.problem, self.advice))), code=self.code)
@@ -61,6 +64,8 @@ class DialFailure:
 
 def explain_failure(error: Exception) -> DialFailure:
     """Word the error of a dial, the same for the peer list, `connect` and `join`."""
+    if isinstance(error, OtherDevice):
+        return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answered=DeviceId(error.device))
     if isinstance(error, ChannelError):
         is_busy = error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW)
         return DialFailure(outcome_of(error.code), error.reason, code=NoticeCode.CROWDED if is_busy else None)

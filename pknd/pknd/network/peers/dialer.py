@@ -51,7 +51,8 @@ class Dialer:
 
     `clock` gives seconds, `chance` a number in 0 to 1, `known` the devices that were met before. `describe`
     gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
-    device was found. Targets that it `shuns` are not dialled. `wall` gives ms since 1970.
+    device was found. Targets that it `shuns` are not dialled. `wall` gives ms since 1970. `misfiled` is told
+    of a device, an unproven address of it, and the other device that has answered there.
     """
 
     def __init__(
@@ -66,7 +67,9 @@ class Dialer:
         limits: ViewLimits | None = None,
         shuns: Callable[[Key], bool] = lambda key: False,
         wall: Callable[[], int] = int,
+        misfiled: Callable[[DeviceId, Address, DeviceId], object] = lambda device, address, other: None,
     ) -> None:
+        self._misfiled = misfiled
         self._shuns = shuns
         self.found_by: dict[DeviceId, str] = {}
         self._me = me
@@ -296,6 +299,8 @@ class Dialer:
         def failed(address: Address, failure: DialFailure) -> None:
             outcomes.add(failure.outcome)
             self._plan.failed_at(dial.key, address, failure, self._wall())
+            if dial.expected and failure.answered and self.book(dial.key).is_unproven(address):
+                self._misfiled(dial.expected, address, failure.answered)
             refused = failure.outcome is DialOutcome.REFUSED
             log.event(
                 "peer.refused" if refused else "peer.not_reached",

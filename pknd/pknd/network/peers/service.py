@@ -50,8 +50,8 @@ from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.places import notes_by_author
 from pknd.storage.store.social.device_names import device_names
-from pknd.storage.store.social.peers import PeerRow, SavedBook, left, met, peers, save_book
-from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.peers import PeerRow, SavedBook, add_address, left, met, peers, save_book
+from pknd.storage.store.social.people import author_of, devices_of
 
 _LEAST_CHARS = 8
 _MOST_NAMED = 3
@@ -221,6 +221,28 @@ class PeerDirectory:
                 device, [AddressEntry((to.host, to.port), INVITATION) for to in addresses], "manual"
             )
         await self.remember(connection, is_wanted=True)
+
+    async def refile_address(self, device: DeviceId, address: tuple[str, int], other: DeviceId) -> None:
+        """Move an invitation's address to the colleague's device that answers there.
+
+        With a stranger there it stays, since a server that starts without its volume is one for a while.
+        """
+        author = await self._env.store.read(lambda db: author_of(db, other))
+        view = self._people.view
+        if author is None or not view.circles_with(author) or (author, other) in view.removed:
+            return
+        if self._candidates.author(other) is None:
+            self._candidates.met(other, author)
+        self._dialer.book(device).remove(address)
+        self._dialer.add(other, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
+        books = {one: saved_book(self._dialer.book(one)) for one in (device, other)}
+
+        def work(db: sqlite3.Connection) -> None:
+            add_address(db, other, author, join_address(*address), Found.INTRODUCED)
+            for one, book in books.items():
+                save_book(db, one, book)
+
+        await self._env.store.write(work)
 
     async def recall(self) -> None:
         """Dial the devices of earlier runs again. Their public addresses count only if reach is direct."""
