@@ -68,6 +68,13 @@ class Target:
     instance: str | None = None
     heard: float | None = None
     """Time of its last announcement, unless it has left or was connected since."""
+    is_unanswered: bool = False
+    """A dial has failed since it announced itself."""
+    is_blocked: bool = False
+    """It was heard again after that, so it has not merely left without a goodbye."""
+
+    def forget_announcement(self) -> None:
+        self.heard, self.is_unanswered, self.is_blocked = None, False, False
 
     @property
     def has_failed(self) -> bool:
@@ -108,7 +115,9 @@ class DialPlan:
         has_returned = target.instance != name and target.outcome is not DialOutcome.REFUSED
         known = {entry.address for entry in target.book.entries}
         target.book.announce(addresses := tuple(addresses))
-        target.instance, target.heard = name, now
+        if target.instance != name:
+            target.forget_announcement()
+        target.instance, target.heard, target.is_blocked = name, now, target.is_unanswered
         if is_news := has_returned or not known.issuperset(addresses):
             self._end_pause(target, now)
         elif target.outcome is DialOutcome.FAILED:
@@ -130,7 +139,7 @@ class DialPlan:
         self.targets.pop(name, None)
         for target in self.targets.values():
             if target.instance == name:
-                target.heard = None
+                target.forget_announcement()
 
     def unknown_due(self, now: float) -> list[str]:
         """List the unknown instances that are due, as they may be recognised by now."""
@@ -202,6 +211,7 @@ class DialPlan:
         if target is None:
             return
         target.outcome, target.passed_over = outcome, False
+        target.is_unanswered = outcome is DialOutcome.FAILED and target.heard is not None
         match outcome:
             case DialOutcome.CONNECTED:
                 target.failures, target.outcome, target.due = 0, None, now
@@ -225,7 +235,8 @@ class DialPlan:
         if target is None:
             return
         since, target.since = target.since, None
-        target.heard, target.passed_over = None, False
+        target.forget_announcement()
+        target.passed_over = False
         target.outcome = DialOutcome.REFUSED if refused else None
         is_short = since is not None and now - since < SHORT_SECONDS
         target.short = target.short + 1 if is_short else 0

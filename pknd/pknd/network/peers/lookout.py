@@ -9,6 +9,8 @@ from pknd.base.wakeup import Wakeup
 
 ASK_SECONDS = 10.0
 WAITING_SECONDS = 600.0
+RECHECK_SECONDS = 4 * ASK_SECONDS
+"""Time for the questions that tell whether a neighbour has left."""
 _MOST_PAUSE_SECONDS = 3600.0
 
 
@@ -22,9 +24,9 @@ class Lookout:
     def is_waiting(self) -> bool:
         return self._clock() < self._until
 
-    def renew(self) -> None:
+    def renew(self, seconds: float = WAITING_SECONDS) -> None:
         """Note a sign that the user waits for a peer."""
-        self._until = self._clock() + WAITING_SECONDS
+        self._until = max(self._until, self._clock() + seconds)
         self.wake.set()
 
     async def run(self, search: Callable[[], None], expects_guests: Callable[[], Awaitable[bool]]) -> None:

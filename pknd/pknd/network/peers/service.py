@@ -39,7 +39,7 @@ from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, Add
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.lookout import WAITING_SECONDS, Lookout
+from pknd.network.peers.lookout import RECHECK_SECONDS, WAITING_SECONDS, Lookout
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
@@ -105,20 +105,21 @@ class PeerDirectory:
         )
 
     async def alerts(self) -> list[Alert]:
-        """List what keeps peers apart now. Only an unreached friend or colleague is a fault."""
+        """List what keeps peers apart now. Only a friend or colleague behind a barrier is a fault."""
         alerts, unreached = self._own_alerts(), self._unreached()
         if alerts or not unreached:
             return alerts
-        if any(self._env.now() - peer.seen > WAITING_SECONDS * 1000 for peer in unreached):
-            self._lookout.renew()  # It may have left.
-        near = self._unreached(only_near=True)
+        stale = self._env.monotonic() - WAITING_SECONDS
+        if any(not t.is_blocked or (t.heard or 0) < stale for t in self._dialer.unreached().values()):
+            self._lookout.renew(RECHECK_SECONDS)
+        near = self._unreached(only_faults=True)
         names = [
             f"{peer.name or 'a computer'} at {peer.address_book[0].address}" for peer in near or unreached
         ]
         text = f"seen on this network, but not reached: {short_list(names, _MOST_NAMED)}"
         cure = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
         return [
-            Alert("blocked-neighbour", text, cure) if near else Alert("unreached-stranger", text, hint=cure)
+            Alert("blocked-neighbour", text, cure) if near else Alert("unreached-neighbour", text, hint=cure)
         ]
 
     def _own_alerts(self) -> list[Alert]:
@@ -127,12 +128,12 @@ class PeerDirectory:
             return [Alert("listen-absent", text, "connect that network or VPN, or change the setting listen")]
         return self._discovery.alerts()
 
-    def _unreached(self, *, only_near: bool = False) -> tuple[UnreachedPeer, ...]:
+    def _unreached(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
         view, found = self._people.view, []
         for key, target in self._dialer.unreached().items():
             author = self._candidates.author(key)
             is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
-            if author not in view.blocked and (is_near or not only_near):
+            if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
                 seen = self._env.now() - round(1000 * (self._env.monotonic() - (target.heard or 0)))
                 device, name = (
                     key.hex() if isinstance(key, bytes) else None,
