@@ -118,7 +118,7 @@ class NetworkWing:
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
-        channel.is_denied = self.discovery.is_denied
+        channel.is_denied = self.discovery.probe_denial
         self._lookout = lookout = Lookout(env.monotonic)
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
         self.directory: PeerDirectory = PeerDirectory(
@@ -131,7 +131,7 @@ class NetworkWing:
             self.discovery,
             candidates,
             lookout,
-            reachability=ReachReport(config, people, channel, reach, self.port_mapper),
+            reachability=ReachReport(config, people, channel, reach, self.port_mapper, self.discovery),
             meeting_problem=reach.meetings.problem,
         )
         self.introducers = Introducers(channel, reach, self.directory.reached)
@@ -170,7 +170,7 @@ class NetworkWing:
         self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
         self._last_reach = config.config.reach
-        self._discovering = asyncio.Lock()
+        self._uses_mdns, self._discovering = config.config.mdns, asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joining(env, people, channel, self.introducers, changes, ways, self.directory, lookout)
         self.seats = SeatRequests(env, channel)
@@ -225,9 +225,8 @@ class NetworkWing:
             "listen": self._await_address,
             "watch": self._watch,
             "maintain": self._keep_maintaining,
+            "mdns": self._discover,
         }
-        if config.config.mdns:
-            self.loops["mdns"] = self._discover
 
     async def disconnect(self) -> None:
         await self.mailboxes.stop()
@@ -289,7 +288,7 @@ class NetworkWing:
     async def _expects_guests(self) -> bool:
         """Tell whether an invitation is open, on either side, that mDNS may help with."""
         is_joining = not all(attempt.is_over for attempt in self.joining.attempts.values())
-        return "mdns" in self.loops and (is_joining or await self._hiding.expects_guests())
+        return self._uses_mdns and (is_joining or await self._hiding.expects_guests())
 
     async def _await_address(self) -> None:
         while absent := self.channel.absent:
@@ -327,13 +326,17 @@ class NetworkWing:
         await self.reach.network_changed()
 
     async def _discover(self) -> None:
-        """Begin to look for peers by mDNS, or do so afresh."""
-        if "mdns" in self.loops and not self.channel.absent:
-            async with self._discovering:
-                config = self._config.config
+        """Begin to look for peers by mDNS, or do so afresh. Without mDNS, only note the network."""
+        if self.channel.absent:
+            return
+        async with self._discovering:
+            config = self._config.config
+            if self._uses_mdns:
                 await self.discovery.restart(
                     config.listen.host, self.channel.port, announces=not config.hidden
                 )
+            else:
+                await self.discovery.read_interfaces(config.listen.host)
 
     async def _close_strangers(self, *, dialled_too: bool) -> None:
         """End the connections that a hidden machine refuses. It dials strangers only at the user's wish."""

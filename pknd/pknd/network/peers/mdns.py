@@ -52,6 +52,7 @@ _MOST_ANNOUNCED_6 = 2
 OWN_SECONDS = 5.0
 """An announcement that has not come back after so long does not: it is sent three times within a second."""
 _STOP_SECONDS = 1.0
+_EVERYWHERE = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _STAND_INS = ("169.254.", "192.0.0.")
 """A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
 _GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
@@ -103,6 +104,7 @@ class LocalDiscovery(RecordUpdateListener):
         self._loopback = False
         self._outer: list[str] = []
         self._is_offline = False
+        self._was_denied = False
         self._port = 0
         self._subnets: list[ipaddress.IPv4Interface] = []
         self._own_names: deque[str] = deque(maxlen=_OWN_NAMES)
@@ -130,9 +132,14 @@ class LocalDiscovery(RecordUpdateListener):
     def known(self) -> tuple[FoundInstance, ...]:
         return tuple(self._known.values())
 
-    def is_denied(self) -> bool:
+    def probe_denial(self) -> bool:
         """Try to send as an announcement does. zeroconf keeps its errors to itself."""
-        return bool(self._outer) and all(map(_is_denied, self._outer))
+        self._was_denied = bool(self._outer) and all(map(_is_denied, self._outer))
+        return self._was_denied
+
+    def is_denied(self) -> bool:
+        """Tell whether the system denies the local network. Without mDNS, only a failed dial asks first."""
+        return bool(self._instance or self._was_denied) and self.probe_denial()
 
     def alerts(self) -> list[Alert]:
         if self._is_offline:
@@ -168,6 +175,15 @@ class LocalDiscovery(RecordUpdateListener):
         for asker in self._askers:
             asker.async_send(question)
 
+    async def read_interfaces(self, host: str | None) -> list[str]:
+        """Return the addresses that `host` stands for, and note them for the alerts. It sends nothing."""
+        everywhere = host in _EVERYWHERE
+        addresses = await asyncio.to_thread(interface_addresses) if everywhere or host is None else [host]
+        self._loopback = all(map(is_loopback, addresses))
+        self._is_offline = everywhere and self._loopback
+        self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
+        return addresses
+
     async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce and browse; a network without multicast is logged, not fatal."""
         self._instance = self._random_bytes(_NAME_BYTES).hex()
@@ -175,12 +191,8 @@ class LocalDiscovery(RecordUpdateListener):
         self._port, self._subnets = port, _own_subnets()
         self._state = Announcement.WAITING if announces else Announcement.OFF
         self._since = asyncio.get_running_loop().time()
-        everywhere = host is None or host in ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
-        addresses = interface_addresses() if everywhere or host is None else [host]
-        self._loopback = all(map(is_loopback, addresses))
-        self._is_offline = everywhere and self._loopback
-        self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
-        further = [] if self._loopback or not everywhere else interface_addresses_6()
+        addresses = await self.read_interfaces(host)
+        further = [] if self._loopback or host not in _EVERYWHERE else interface_addresses_6()
         told = list(dict.fromkeys((*addresses, *further))) if announces else []
         # A socket for both families does not work on every system.
         families = ([one for one in addresses if is_ipv6(one) == wanted] for wanted in (False, True))

@@ -10,6 +10,7 @@ from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
+from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import join_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.pipes import limits_of
@@ -29,6 +30,7 @@ class ReachReport:
     network: Network
     reach: Reach
     mapper: PortMapper
+    discovery: LocalDiscovery
 
     def __call__(self) -> Reachability:
         config, pipes = self.config.config, self.reach.introducer.pipes
@@ -82,7 +84,7 @@ class ReachReport:
             return Reachability("introduced", f"reachable through {names}", advice)
         if NoticeCode.PORT_NOT_ASKED.marks(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
-        if self.network.is_denied() or not (addresses.interfaces or addresses.ipv6):
+        if self.discovery.is_denied() or not (addresses.interfaces or addresses.ipv6):
             return Reachability("closed", "no known way to this machine")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(
