@@ -283,12 +283,12 @@ class NetworkWing:
         self.discovery.ask(self.dialer.settled_instances())
         if self._lookout.is_waiting:
             self.dialer.hurry()
-            self.joining.hurry()
+        self.joining.hurry()
 
     async def _expects_guests(self) -> bool:
-        """Tell whether an invitation is open, on either side, that mDNS may help with."""
+        """Tell whether an invitation is open, on either side. An inviter can only search by mDNS."""
         is_joining = not all(attempt.is_over for attempt in self.joining.attempts.values())
-        return self._uses_mdns and (is_joining or await self._hiding.expects_guests())
+        return is_joining or (self._uses_mdns and await self._hiding.expects_guests())
 
     async def _await_address(self) -> None:
         while absent := self.channel.absent:
