@@ -88,6 +88,8 @@ class Dialer:
         self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
         self._blinded: FIFOCache[str, bytes] = FIFOCache(MOST_FOUND)
+        self._owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(MOST_FOUND)
+        """The device of each announcement, and the state of `known` when it was sought."""
         self._awaited: list[Collection[DeviceId]] = []
         self._turn = asyncio.Event()
         self._wake = Wakeup()
@@ -315,8 +317,15 @@ class Dialer:
         return None if connection is None else connection.peer.device
 
     def _recognise(self, instance: str, blinded: bytes) -> DeviceId | None:
-        name = _name(instance)
-        return next((device for device in self._known() if blinded_id(device, name) == blinded), None)
+        """Find the device of an announcement. A search hashes every known device, so its result is kept."""
+        owner, searched = self._owners.get((instance, blinded), (None, None))
+        if owner is None:
+            known, name = self._known(), _name(instance)
+            # A new device comes last, also when it pushes out another.
+            if searched != (state := (len(known), known[-1:])):
+                owner = next((device for device in known if blinded_id(device, name) == blinded), None)
+                self._owners[instance, blinded] = owner, state
+        return owner
 
 
 def _name(instance: str) -> str:
