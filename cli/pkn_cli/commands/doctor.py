@@ -14,7 +14,7 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import PEERS
+from pkn_protocol.control.people import NETWORK, PEERS, Peers
 from pkn_protocol.control.status import ALERTS, STATUS, Alert
 
 
@@ -71,7 +71,7 @@ def _findings(app: App) -> Iterator[Finding]:
         if status.removed:
             yield daemon.removal()
         else:
-            yield from daemon.network(app.client.call(PEERS))
+            yield from daemon.network(_peers(app))
     except NotRunning as failure:
         yield machine.stopped(app.home, failure)
         yield machine.clock(app.home)
@@ -81,6 +81,15 @@ def _findings(app: App) -> Iterator[Finding]:
     yield machine.keys(app.home)
     yield machine.service(app.home)
     yield machine.editor()
+
+
+def _peers(app: App) -> Peers:
+    try:
+        return app.client.call(NETWORK)
+    except Failure as failure:
+        if failure.code == ErrorCode.NO_SUCH_ROUTE:  # an older daemon
+            return app.client.call(PEERS)
+        raise
 
 
 def _alerts(app: App) -> tuple[Alert, ...]:

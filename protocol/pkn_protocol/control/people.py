@@ -205,5 +205,6 @@ BLOCK = Route("POST /v1/people/{person}/block", NOTHING, Person, "Block a person
 UNBLOCK = Route("POST /v1/people/{person}/unblock", NOTHING, Person, "End a block")
 VOUCH = Route("POST /v1/people/{person}/vouch", VouchRequest, Person, "Vouch for a person, or withdraw that")
 PEERS = Route("GET /v1/peers", NOTHING, Peers, "List known devices")
+NETWORK = Route("GET /v1/network", NOTHING, Peers, "List known devices, without searching for more")
 PEER = Route("GET /v1/peers/{device}", NOTHING, Peer, "Show a known device")
 CONNECT = Route("POST /v1/peers/connect", ConnectRequest, Peer, "Dial an address, and reply once connected")

@@ -344,6 +344,7 @@ def _people(router: Router, to: Services) -> None:
 def _network(router: Router, to: Services) -> None:
     bind = router.bind
     bind(people.PEERS, to.network.directory.peers)
+    bind(people.NETWORK, to.network.directory.network)
     bind(people.PEER, to.network.directory.peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
     router.bind_any(people.CONNECT, to.network.directory.connect, whole=False)

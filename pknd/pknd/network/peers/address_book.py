@@ -45,6 +45,10 @@ class AddressBook:
         self._lead: Address | None = None
         """Where the peer was last announced or met."""
 
+    @property
+    def has_given(self) -> bool:
+        return any(entry.is_given for entry in self.entries)
+
     def to_dial(self) -> tuple[Address, ...]:
         return tuple(entry.address for entry in self.entries if entry.address not in self.misleading)
 

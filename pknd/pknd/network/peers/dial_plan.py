@@ -266,7 +266,7 @@ class DialPlan:
             if isinstance(key, bytes) and is_awaited(key)
         ]
         # A server has a given address, and does not announce its return.
-        paused.sort(key=lambda t: (not any(entry.is_given for entry in t.book.entries), t.began))
+        paused.sort(key=lambda t: (not t.book.has_given, t.began))
         for target in paused[:_MOST_HURRIED]:
             target.due = now
         return bool(paused)
@@ -286,12 +286,12 @@ class DialPlan:
         if len(self.targets) < MOST_TARGETS:
             return
         idle = [
-            (_GOES_FIRST.get(t.found, 0), t.failures, key)
+            (not t.book.has_given, _GOES_FIRST.get(t.found, 0), t.failures, key)
             for key, t in self.targets.items()
             if key not in self._dialling
         ]
         # A peer that dialled us will do so again, and one found on the local network is announced again.
-        del self.targets[max(idle, key=lambda entry: entry[:2])[2]]
+        del self.targets[max(idle, key=lambda entry: entry[:3])[3]]
 
 
 def _is_connected(key: Key, is_connected: Callable[[DeviceId], bool]) -> bool:

@@ -96,6 +96,10 @@ class PeerDirectory:
 
     async def peers(self) -> Peers:
         self._lookout.renew()
+        return await self.network()
+
+    async def network(self) -> Peers:
+        """List the peers for a health check, which is no sign that the user waits."""
         found, unreached, alerts = await self._read(), self._unreached(), tuple(self._own_alerts())
         is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in found)
         hint, hidden = "" if is_explained else self._hint(), self._config.config.hidden
