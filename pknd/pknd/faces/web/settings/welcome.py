@@ -28,7 +28,7 @@ from pknd.storage.store.changes import Topic
 _FRONT_PAGE_SECONDS = 6.0
 """A team without a front page keeps its newcomers waiting so long."""
 _GATHER_SECONDS = 0.1
-_UNREACHED = "Nobody who can let you in is online. pkn goes on trying until the invitation expires."
+_UNREACHED = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
 _FIELDS = ("name", "link", "team", "login", "sure")
 
 
