@@ -10,6 +10,7 @@ import pytest
 from tests.support.harness import running, wait_for
 from tests.support.internet import Machine, internet
 from tests.support.laptop_day import NO_CALLERS, LaptopDay, set_firewall
+from tests.support.sizes import promised
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("routers")]
 
@@ -18,9 +19,11 @@ def faults(machine: Machine) -> set[str]:
     return {alert["code"] for alert in machine.get("status")["alerts"] if alert["next"]}
 
 
-def test_a_laptop_meets_its_server_after_each_event_of_a_day(tmp_path: Path) -> None:
+@promised(20)
+def test_a_laptop_meets_its_server_after_each_event_of_a_day(tmp_path: Path, seconds: float) -> None:
     with internet(tmp_path) as net:
-        assert len(LaptopDay(net).live_with_pkn()) == 5
+        waits = LaptopDay(net).live_with_pkn()
+    assert len(waits) == 5 and max(waits.values()) <= seconds, waits
 
 
 def test_a_blocked_stranger_is_listed_and_a_blocked_friend_and_a_copied_home_are_faults(
@@ -70,3 +73,30 @@ def test_a_daemon_waits_for_the_address_of_its_setting_and_names_each_failure(tm
             assert "denies" in anna.run("connect", "198.51.100.1").stderr
             wait_for("the listener", lambda: not faults(server))
             anna.dial(server)
+
+
+@pytest.mark.parametrize("mdns", [True, False])
+def test_a_lost_network_is_told_and_is_no_fault(tmp_path: Path, mdns: bool) -> None:
+    with internet(tmp_path) as net:
+        anna = net.laptop("Anna", home := net.home())
+        anna.mdns = mdns
+        anna.namespace.ip("address flush dev eth")
+        with running(anna):
+            wait_for("the alert", lambda: "is in no network" in anna.run("peers").stderr)
+            assert not faults(anna)
+            net.move(anna, home)
+            wait_for("its end", lambda: not anna.get("peers")["alerts"])
+            anna.namespace.ip("address flush dev eth")
+            wait_for("its return", lambda: "is in no network" in anna.run("doctor").stdout)
+
+
+def test_a_denied_local_network_is_told_without_mdns_once_a_dial_has_failed(tmp_path: Path) -> None:
+    with internet(tmp_path) as net, running(anna := net.laptop("Anna", net.home())):
+        # macOS refuses multicast, and says that a neighbour has no route.
+        set_firewall(anna, "chain o { type filter hook output priority 0; ip daddr 224.0.0.251 drop; }")
+        anna.namespace.ip("route add unreachable 192.168.1.77")
+        assert not faults(anna)
+        assert "Local Network" in anna.run("connect", "192.168.1.77").stderr
+        assert faults(anna) == {"local-network"}
+        set_firewall(anna, "")
+        assert not faults(anna)

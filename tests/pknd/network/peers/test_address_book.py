@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
+import sqlite3
+from contextlib import closing
+
 import pytest
 
 from pkn_protocol.reach.addresses import may_keep
 from pknd.network.peers.address_book import AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
+from pknd.storage.store.engine.migration import MIGRATIONS
 
 FAILURES = {"silent": DialOutcome.FAILED, "other": DialOutcome.WRONG_DEVICE, "self": DialOutcome.SELF}
 # Each letter is an address. The events are origins, failures and `met`.
@@ -78,3 +83,22 @@ def test_a_peer_names_no_address_further_inside_and_no_other_service() -> None:
     ]
     assert [host for host in good + bad if may_keep(host, 7867, named_at="203.0.113.1")] == good
     assert not may_keep("nas.example.org", 22, named_at="203.0.113.1")
+
+
+@pytest.mark.parametrize(
+    ("found", "addresses", "typed"),
+    [
+        ("manual", ["10.0.0.3:1", "[fd00::a]:1", "10.0.0.2:1", "10.0.0.1:1"], ["10.0.0.1:1"]),
+        ("manual", ["10.0.0.2:1", "nas:1", "1.example.org:1", "b:1"], ["nas:1", "1.example.org:1", "b:1"]),
+        ("mdns", ["10.0.0.2:1", "10.0.0.1:1"], []),
+    ],
+)
+def test_an_upgrade_calls_no_old_lease_typed(found: str, addresses: list[str], typed: list[str]) -> None:
+    [migration] = (file for file in MIGRATIONS if file.stem.endswith("address_book"))
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.execute("CREATE TABLE peer (addresses, found, last_seen)")
+        db.execute("INSERT INTO peer VALUES (?, ?, 5)", (json.dumps(addresses), found))
+        db.executescript(migration.read_text("utf-8"))
+        book = json.loads(db.execute("SELECT address_book FROM peer").fetchone()[0])
+    assert [to for to, (origin, _) in book.items() if origin == "manual"] == typed
+    assert [worked for _, worked in book.values()] == [5] + [None] * (len(addresses) - 1)

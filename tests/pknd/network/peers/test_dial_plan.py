@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from hypothesis import given
@@ -204,6 +205,46 @@ def test_a_flood_of_strangers_who_dial_us_takes_nobodys_place(most_targets: int)
     assert len(plans.targets) == most_targets and {ADA, "near"} <= plans.targets.keys()
 
 
+def test_a_flood_does_not_push_out_a_given_address(most_targets: int) -> None:
+    plans = plan()
+    plans.add(ADA, [AddressEntry(HERE, "invitation")], "inbound", 0.0)
+    for number in range(most_targets * 2):
+        plans.instance(f"flood {number}", None, [THERE], 0.0)
+    assert len(plans.targets) == most_targets and ADA in plans.targets
+
+
+@pytest.mark.parametrize(
+    ("story", "is_blocked"),
+    [
+        ("heard failed", False),
+        ("heard heard failed failed", False),
+        ("failed heard", False),
+        ("heard failed heard", True),
+        ("heard failed heard failed", True),
+        ("heard failed woke", False),
+        ("heard failed heard woke failed", False),
+        ("heard failed heard left heard", False),
+        ("heard failed heard lost heard failed", False),
+    ],
+)
+def test_a_neighbour_is_blocked_only_if_she_is_heard_after_a_failed_dial(
+    story: str, is_blocked: bool
+) -> None:
+    plans, name = plan(), "first"
+    plans.add(ADA, at(HERE), "mdns", 0.0)
+    for step, event in enumerate(story.split()):
+        now = 1000.0 * step
+        if event == "failed":
+            plans.finished(plans.begin(now, nobody)[0], DialOutcome.FAILED, now)
+        elif event == "left":
+            plans.gone(name)
+        elif event == "lost":
+            plans.lost(ADA, now)
+        else:
+            plans.instance(name := "second" if event == "woke" else name, ADA, [HERE], now)
+    assert plans.targets[ADA].is_blocked == is_blocked
+
+
 @pytest.mark.parametrize("code", list(CloseCode))
 def test_every_way_to_be_refused_has_a_meaning(code: CloseCode) -> None:
     assert outcome_of(code) is not DialOutcome.CONNECTED
@@ -309,6 +350,20 @@ async def test_a_stranger_found_is_dialled_and_recognised_from_then_on() -> None
     dialling.seen(found(ADA, THERE))
     await run(dialling)
     assert connections.dialled == {HERE: 1}
+
+
+async def test_repeated_announcements_are_not_compared_with_all_known_devices() -> None:
+    known = [*many(200), ADA]
+    dialling = dialer(Scripted({}), known)
+    announcements = [found(ADA, HERE), found(BRUNO, THERE, "fedcba9876543210")]
+    with patch("pknd.network.peers.dialer.blinded_id", wraps=blinded_id) as hashed:
+        for announcement in announcements * 20:
+            dialling.seen(announcement)
+        await run(dialling)
+    assert hashed.call_count < 3 * len(known)
+    known.append(BRUNO)
+    dialling.seen(announcements[1])
+    assert dialling.book(BRUNO).to_dial() == (THERE,)
 
 
 async def test_who_dialled_us_is_not_dialled_back() -> None:

@@ -1,0 +1,78 @@
+"""The search for peers while the user waits, and what the browser says meanwhile."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.people import ConnectRequest
+from pkn_protocol.records.ids import DeviceId
+from pknd.network.peers.lookout import WAITING_SECONDS
+from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
+from tests.support import inside_node
+from tests.support.harness import running
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.page import anna, browser, part_of
+from tests.support.settling import settle
+
+__all__ = ["anna", "browser"]
+pytestmark = pytest.mark.slow
+
+
+def test_an_inviter_who_returns_after_an_hour_is_joined_within_20_seconds(tmp_path: Path) -> None:
+    inviter, guest = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(inviter, guest):
+        invitation, inviter.listen = inviter.pkn("invite")["invitation"], inviter.address
+        inviter.stop()
+        guest.run("join", invitation)
+        inside_node.settle(seconds=3600)
+        inviter.start()
+        inside_node.settle(seconds=20)
+        assert guest.pkn("status")["peers_online"] == 1
+
+
+@pytest.mark.parametrize(("command", "hurries"), [("doctor", False), ("status", False), ("peers", True)])
+def test_only_a_look_at_the_peer_list_hurries_the_search(tmp_path: Path, command: str, hurries: bool) -> None:
+    with running(node := InsideNode("Anna", tmp_path)):
+        inside_node.settle(seconds=WAITING_SECONDS + 1)
+        assert node.run(command).stdout or hurries
+        assert node.inside.daemon.network._lookout.is_waiting == hurries
+
+
+async def test_the_browser_says_why_a_teams_link_leads_nowhere(tmp_path, browser, anna):
+    bruno = Inside("Bruno", tmp_path)
+    async with bruno.running():
+        await bruno.daemon.social.circles.new("aero", CircleRequest())
+        link = await bruno.daemon.network.invitations.invite(InviteRequest(circle="aero"))
+    await anna.daemon.network.joins.join(JoinRequest(link.invitation))
+    text = part_of((await browser.get("/circles"))[1], "main").text_content()
+    assert f"{link.addresses[0]}: connection refused; start pkn there" in text
+
+
+async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_is_still_heard(
+    tmp_path, browser, anna
+):
+    network, bruno = anna.daemon.network, Inside("Bruno", tmp_path)
+    async with bruno.running():
+        port = bruno.daemon.network.channel.port
+        peer = await network.directory.connect(ConnectRequest(f"127.0.0.1:{port}"))
+        await anna.daemon.social.people.trust(peer.author, petname="Bruno")
+    await settle()
+    device = DeviceId(bytes.fromhex(peer.device))
+    friend = FoundInstance(f"b.{SERVICE}", ("127.0.0.1",), port, blinded_id(device, "b"))
+    network.dialer.seen(friend)
+    network.dialer.seen(FoundInstance(f"s.{SERVICE}", ("127.0.0.2",), port, bytes(8)))
+    await settle()
+    text = " ".join(part_of((await browser.get("/machine"))[1], "main").text_content().split())
+    assert "Nearby, but not reached" in text and "An unknown computer was seen nearby" in text
+    assert (
+        f"127.0.0.1:{port}, typed in. Connected" in text and f"127.0.0.2:{port}, found nearby. Failed" in text
+    )
+    assert "connection refused. Start pkn there" in text
+    assert not any(alert.next for alert in await network.directory.alerts())
+    network.dialer.seen(friend)
+    assert [alert.code for alert in await network.directory.alerts() if alert.next] == ["blocked-neighbour"]
