@@ -430,6 +430,17 @@ def test_a_third_reader_is_not_offered_anothers_introduction(three, tmp_path):
 
 
 @pytest.mark.slow
+def test_an_offer_outlasts_the_answer_that_it_replies_to(three):
+    anna, _, bea = three
+    question, referral = pass_on(three)
+    answer = do(bea, "answer", referral, "Try this.", "--onward")
+    do(anna, "comment", said(anna, question, "Try this")["id"], "--introduce", "--yes")
+    do(bea, "retract", answer, "--yes")
+    offer = said(bea, referral, "connect")
+    assert "now share the team" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
+
+
+@pytest.mark.slow
 def test_the_asker_can_add_to_her_own_reply(three):
     anna, _, bea = three
     question, referral = pass_on(three)
@@ -471,7 +482,8 @@ def test_the_trash_keeps_a_received_note_and_other_ends_warn(three):
     question = do(anna, "ask", QUESTION, "--onward", "--to", "lab")
     referral = do(carla, "share", question, "--to", "Bea", "--onward")
     answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--yes")
-    assert "Repair log" not in anna.run("trash", "add", question).stderr
+    told = anna.run("trash", "add", question).stderr
+    assert "is deleted" not in told and "to whom it was passed on keep the question" in told
     settle()
     text = said(bea, referral, "Try this")["text"]
     bea.control.call(EDIT.of(answer), EditRequest(text=text.replace("this", "that")))
@@ -493,6 +505,7 @@ def test_a_question_without_notes_is_withdrawn_by_the_trash(three):
     do(anna, "team", "new", "lab", carla.id)
     question = do(anna, "ask", QUESTION, "--onward", "--to", "lab")
     referral = do(carla, "share", question, "--to", "Bea", "--onward")
+    do(bea, "comment", referral, "--introduce", "--yes")
     do(anna, "trash", "add", question)
     assert bea.run("show", referral).returncode == 1
 
@@ -510,6 +523,7 @@ def test_a_preview_promises_only_what_is_true(three, tmp_path):
     question, referral = pass_on(three)
     svg = b'<svg xmlns="http://www.w3.org/2000/svg"><title>Plan</title></svg>'
     text = "# Wiring\n\n![Offenbach](Offenbach.jpg) ![Rossini.svg](Rossini.svg) ![The fuse](Offenbach.jpg)"
+    text += "\n\n![Donizetti](Donizetti.jpg)"
     import_note(bea, tmp_path / "more", text, {"Offenbach.jpg": photo("JPEG"), "Rossini.svg": svg})
     lines = bea.run("answer", referral, "--with", "Wiring").stderr.splitlines()
     [jpeg], [drawing] = ([line for line in lines if name in line] for name in ("Offenbach", "Rossini"))
@@ -517,7 +531,7 @@ def test_a_preview_promises_only_what_is_true(three, tmp_path):
     assert "mailbox" not in str(lines)
     do(bea, "answer", referral, "--with", "Wiring", "--yes")
     assert "![The fuse]" in anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
-    assert not carla.files_with(b"Offenbach") and not carla.files_with(b"Rossini")
+    assert not [name for name in (b"Offenbach", b"Rossini", b"Donizetti") if carla.files_with(name)]
     carla.stop()
     settle()
     for words in (("answer", referral, "--with", "Repair log"), ("comment", referral, "--introduce")):

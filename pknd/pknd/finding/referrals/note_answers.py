@@ -185,6 +185,8 @@ class NoteAnswers:
             cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
             held = await self._store.read(partial(_current, cid=cid)) if cid else None
             name = body_of(held.record).title if held else link.strip("[]")
+            if is_shown:
+                names |= {name, (body_of(held.record).name if held else None) or name}
             if held is None or not is_shown or not picture_size(held.record):
                 left_out.append(f'"{name}" stays here, and the link to it is left out')
             elif isinstance(picture := await self._checked(held, pictures), str):
@@ -192,8 +194,10 @@ class NoteAnswers:
             else:
                 ids[link], pictures[f"pkn:{picture.id}"] = picture.id, held
                 shown.append(picture)
-                names |= {name, body_of(held.record).name or name}
-        text = await asyncio.to_thread(lambda: without_names(relinked(text, ids), names))
+        # The description of a picture that stays becomes plain text, and titles are found by their new ids.
+        text = await asyncio.to_thread(
+            lambda: without_names(relinked(without_names(text, names), ids), names)
+        )
         return _Cleaned(
             text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(shown)), tuple(dict.fromkeys(left_out))
         )

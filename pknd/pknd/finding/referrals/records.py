@@ -25,6 +25,7 @@ class Copy(NamedTuple):
     name: Cid
     version: Cid
     enclosure: Cid | None
+    introduces: bool
 
 
 def own_referrals(db: sqlite3.Connection, me: AuthorId) -> list[tuple[Record, Cid]]:
@@ -43,7 +44,7 @@ def own_referrals(db: sqlite3.Connection, me: AuthorId) -> list[tuple[Record, Ci
 
 def own_copies(db: sqlite3.Connection, me: AuthorId) -> list[Copy]:
     return [
-        Copy(record, body.base[0], body.base[-1], body.encloses)
+        Copy(record, body.base[0], body.base[-1], body.encloses, body.introduces)
         for record in _own(db, me, "record_mark", f"mark = '{PASSED_ON}'")
         if isinstance(body := record.body, Comment) and body.base
     ]

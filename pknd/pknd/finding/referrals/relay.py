@@ -99,7 +99,7 @@ class Relay:
         for referral, item in own_referrals(db, keys.author):
             state = state_of(db, item)
             # The trash must not destroy the notes that the asker got, and these go with the referral.
-            is_withdrawn = state.is_trashed and not _has_brought_notes(db, referral, copies)
+            is_withdrawn = state.is_trashed and not _has_brought_notes(db, referral, item, copies)
             if is_withdrawn or has_ended(db, item, body_of(referral).derived_from):
                 retractions.append(retraction_draft(referral.audience, referral.item_id))
             elif referral.by == keys.device and state.heads and (question := current_version(db, item)):
@@ -209,9 +209,13 @@ def _answered(reply: Record, replies: Mapping[Cid, Record]) -> Cid:
     return about
 
 
-def _has_brought_notes(db: sqlite3.Connection, referral: Record, copies: Iterable[Copy]) -> bool:
-    originals = (get(db, copy.version) for copy in copies if copy.enclosure)
-    return any(original and original.record.item == referral.item_id for original in originals)
+def _has_brought_notes(
+    db: sqlite3.Connection, referral: Record, question: Cid, copies: Iterable[Copy]
+) -> bool:
+    """Tell whether a note has come through a referral. A missing original may be such a one."""
+    notes = (copy for copy in copies if copy.enclosure and not copy.introduces)
+    originals = (get(db, copy.version) for copy in notes if copy.record.item == question)
+    return any(original is None or original.record.item == referral.item_id for original in originals)
 
 
 def _note_deleted(db: sqlite3.Connection, names: Iterable[Cid]) -> None:

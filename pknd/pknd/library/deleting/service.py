@@ -60,7 +60,7 @@ from pknd.library.publishing.gate import Along
 from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
-from pknd.library.remarks.onward import warn_of_lost_notes
+from pknd.library.remarks.onward import warn_of_kept_referral, warn_of_lost_notes
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
@@ -315,6 +315,9 @@ class Deleting:
             for one in left_behind(db, filter(None, going))
             if is_transcript(one)
         ]
+        for trashing in (target.plan for target in deletions.values() if target.plan.trashes):
+            warn = warn_of_lost_notes if trashing.dropped else warn_of_kept_referral
+            staying += warn(db, view.me, trashing.state.item)
         for item in (*erased, *others):
             staying += warn_of_lost_notes(db, view.me, item)
             for notice in notices_before(db, item):

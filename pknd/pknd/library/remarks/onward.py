@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Iterator
+from itertools import islice
 
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.referrals import MOST_ANSWERS, PASSED_ON, is_enclosure, referral_in
@@ -46,6 +48,8 @@ def other_side(db: sqlite3.Connection, me: AuthorId, question: Record, about: Ci
 
 def is_meant_for(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
     """Tell whether a person is the one who gets the enclosure of a passed-on comment."""
+    if isinstance(said := copy.body, Comment) and said.encloses and (note := get(db, said.encloses)):
+        return only_member(note.record.audience or "") == person
     question = current_version(db, copy.item_id)
     if question is None or not referral_in(question.record):
         return owner_of(db, copy.item_id) == person
@@ -78,6 +82,18 @@ def onward_comments(db: sqlite3.Connection, item: Cid, writer: AuthorId) -> dict
 
 def warn_of_lost_notes(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Iterator[str]:
     """Name the passed-on notes that the user loses when their question ends or gets other readers."""
+    for note in _received_notes(db, me, item):
+        yield f"{note} is deleted too; to keep it, make a private copy first"
+
+
+def warn_of_kept_referral(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Iterator[str]:
+    """Tell that a question in the trash stays with the people who got it from a friend."""
+    for note in islice(_received_notes(db, me, item), 1):
+        yield f"the people to whom it was passed on keep the question, since {note} would go with it"
+
+
+def _received_notes(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Iterator[str]:
+    """Describe the notes that were passed on to the user's question."""
     if (state := state_of(db, item)).kind != "question" or state.owner != me:
         return
     query = "SELECT block FROM record WHERE mark = ? AND item = ? AND shown"
@@ -85,10 +101,7 @@ def warn_of_lost_notes(db: sqlite3.Connection, me: AuthorId, item: Cid) -> Itera
         if not isinstance(copy, Comment) or copy.introduces or not copy.encloses:
             continue
         if (note := get(db, copy.encloses)) and is_enclosure(note.record):
-            yield (
-                f"the note {body_of(note.record).title!r} from {copy.speaker} is deleted too;"
-                " to keep it, make a private copy first"
-            )
+            yield f"the note {body_of(note.record).title!r} from {copy.speaker}"
 
 
 def onward_notices(

@@ -74,7 +74,7 @@ class Joins:
         petname, now = self._petname(request.petname, content), self._env.now()
         text = write_invitation(content)
         is_offer = content.kind is Kind.CIRCLE and (
-            is_offer or await self._env.store.read(lambda db: is_offered(db, self._env, text))
+            is_offer or await self._env.store.read(lambda db: is_offered(db, self._env, content))
         )
 
         def work(db: sqlite3.Connection) -> SavedInvitation:

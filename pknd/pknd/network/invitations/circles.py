@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from contextlib import suppress
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
-from pkn_protocol.invitations.invitation import Address, Invitation
+from pkn_protocol.invitations.invitation import Address, BadInvitation, Invitation
 from pkn_protocol.invitations.links import (
     pin_of,
     proves_link,
@@ -16,13 +17,13 @@ from pkn_protocol.invitations.links import (
     write_referral,
     write_welcome,
 )
-from pkn_protocol.invitations.text import MOST_READ
+from pkn_protocol.invitations.text import MOST_READ, read_invitation
 from pkn_protocol.reach.addresses import may_follow
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.referrals import PASSED_ON
+from pkn_protocol.records.referrals import PASSED_ON, is_enclosure
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base import log
 from pknd.base.tasks import Tasks
@@ -164,18 +165,24 @@ def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
     return any(pin_of(link.secret, circle) == link.pin for circle in left)
 
 
-def is_offered(db: sqlite3.Connection, env: Environment, link: str) -> bool:
+def is_offered(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
     """Tell whether a link stands in an introduction that a friend has passed on to the user."""
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
     for (block,) in db.execute(query, (PASSED_ON,)).fetchall():
-        copy = decoded(block).body
-        note = (
-            get(db, copy.encloses)
-            if isinstance(copy, Comment) and copy.introduces and copy.encloses
-            else None
-        )
-        if note and link in (read_text(db, env.store.files, note, most=MOST_READ) or ""):
-            return True
+        copy = decoded(block)
+        if not (isinstance(said := copy.body, Comment) and said.introduces and said.encloses):
+            continue
+        if (
+            (note := get(db, said.encloses))
+            and is_enclosure(note.record)
+            and note.record.author == copy.author
+        ):
+            with suppress(BadInvitation):
+                if (
+                    read_invitation(read_text(db, env.store.files, note, most=MOST_READ) or "").pin
+                    == link.pin
+                ):
+                    return True
     return False
 
 
