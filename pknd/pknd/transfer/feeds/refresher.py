@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import sqlite3
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
@@ -37,15 +36,16 @@ from pknd.storage.store.sources.feeds import (
 )
 from pknd.transfer.feeds.entries import Plan, needs_renewal, plan_entries, remember
 from pknd.transfer.feeds.keeping import keep_wanted
-from pknd.transfer.feeds.schedule import after_failure, after_success, is_due
+from pknd.transfer.feeds.schedule import HOUR_MS, after_failure, after_success, is_due
 
 LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 """A daily podcast lists thousands of episodes."""
 _HOSTS_AT_ONCE = 4
 _LOOK_AGAIN_SECONDS = 60.0
 _CATCH_UP_SECONDS = 20.0
-_TOKEN = re.compile(r"(?=[A-Za-z]*\d)[A-Za-z\d]{6,}|[A-Za-z]{16,}")
-"""A part of a path that may be a subscriber's key."""
+_MOVE_RETRY_MS = 24 * HOUR_MS
+"""A new address may catch up while the old feed stays unchanged."""
+_LACKS_LOGIN = "lacks your login"
 _PUBLIC_KEYS = ("feed", "format")
 """WordPress and Squarespace name their public feeds by these parameters."""
 
@@ -150,10 +150,9 @@ class Refresher:
                 f"there is no feed at {address}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
-        if facts.moved_to:
-            answer, facts = await self._after_move(StoredFeed(0, url), answer, facts)
+        answer, facts, notice = await self._after_move(StoredFeed(0, url), answer, facts)
         # The target of a temporary redirect may work only for minutes.
-        return _with_marks(StoredFeed(0, answer.moved_to or url), answer), facts
+        return _with_marks(StoredFeed(0, answer.moved_to or url, problem=notice), answer), facts
 
     async def _first_look(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         web_address(url)
@@ -182,13 +181,17 @@ class Refresher:
 
     async def _looked(self, feed: StoredFeed) -> Looked:
         now, keep = self._env.now(), self._keep_ms
-        if await self._env.store.read(lambda db: needs_renewal(db, feed.number, now=now, keep=keep)):
-            # "Not modified" would let the entries of a quiet feed expire.
+        notice = None if feed.failures else feed.problem
+        is_move_due = notice and (feed.looked or 0) // _MOVE_RETRY_MS != now // _MOVE_RETRY_MS
+        if is_move_due or await self._env.store.read(
+            lambda db: needs_renewal(db, feed.number, now=now, keep=keep)
+        ):
+            # "Not modified" would prevent the move, or let the entries of a quiet feed expire.
             feed = replace(feed, etag=None, modified=None)
         try:
             answer, facts = await self._fetched(feed, Place.THIS_MACHINE)
-            if facts is not None and facts.moved_to:
-                answer, facts = await self._after_move(feed, answer, facts)
+            if facts is not None:
+                answer, facts, notice = await self._after_move(feed, answer, facts)
             if facts is None and answer.data is not None:
                 raise NoFeed(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
             if facts is not None and not facts.is_feed:
@@ -209,7 +212,7 @@ class Refresher:
         if facts is not None:
             after = replace(after, title=after.title or facts.title, site=facts.site or after.site)
             after = _with_marks(after, answer)
-        return Looked(after, plan.new, len(plan.write) - plan.new)
+        return Looked(replace(after, problem=notice), plan.new, len(plan.write) - plan.new)
 
     def _failed(self, feed: StoredFeed, error: DomainError) -> Looked:
         status, retry_after = None, None
@@ -217,6 +220,9 @@ class Refresher:
             status, retry_after = error.status, error.retry_after
         problem = "the site has ended this feed" if status == 410 else error.message
         log.event("feeds.failed", LogLevel.INFO, feed=feed.number, error=problem)
+        if feed.problem and not feed.failures:
+            # The failure displaces the notice of a move, which only the whole feed brings back.
+            feed = replace(feed, etag=None, modified=None)
         after = after_failure(
             feed, problem, now=self._env.now(), every=self.every, status=status, retry_after=retry_after
         )
@@ -226,33 +232,36 @@ class Refresher:
 
     async def _after_move(
         self, feed: StoredFeed, answer: Answer, facts: FeedFacts
-    ) -> tuple[Answer, FeedFacts]:
-        """Follow `itunes:new-feed-url`, if the show goes on there. Many feeds name themselves in it."""
+    ) -> tuple[Answer, FeedFacts, str | None]:
+        """Follow `itunes:new-feed-url` if the show goes on there, or else return a notice for the user."""
         own = {_without_secrets(feed.url), _without_secrets(answer.address)}
         try:
-            if _without_secrets(facts.moved_to) in own:
-                return answer, facts
-            url = str(with_login(web_address(facts.moved_to), feed.url))
-            if _loses_access(feed.url, url):
-                log.event(
-                    "feeds.not_moved", feed=feed.number, error="the new address lacks the login or token"
-                )
-                return answer, facts
+            named = web_address(facts.moved_to)
+        except FetchError:
+            return answer, facts, None
+        # Many feeds name themselves.
+        if _without_secrets(url := str(with_login(named, feed.url))) in own:
+            return answer, facts, None
+
+        def stay(reason: str) -> tuple[Answer, FeedFacts, str]:
+            advice = f"add {named.with_user(None)} if the show goes on there"
+            return answer, facts, f"the feed names a new address that {reason}; {advice}"
+
+        if _loses_access(feed.url, url):
+            return stay(_LACKS_LOGIN)
+        try:
             there, new = await self._fetched(StoredFeed(0, url), answer.place)
-            if (
-                new is None
-                or not new.entries
-                or not own.isdisjoint(map(_without_secrets, (there.address, new.moved_to or url)))
-            ):
-                return answer, facts
+            if new and not own.isdisjoint(map(_without_secrets, (there.address, new.moved_to or url))):
+                return answer, facts, None
         except FetchError as error:
             log.event("feeds.not_moved", feed=feed.number, error=error.message)
-            # "Not modified" would prevent the next try.
-            return replace(answer, validators=Validators()), facts
+            return stay("pkn could not read")
         # It may be abandoned, or be the public part of a paid show.
-        if _lacks_episodes(new, facts) or _loses_access(feed.url, there.moved_to or url):
-            return replace(answer, validators=Validators()), facts
-        return replace(there, moved_to=there.moved_to or url), new
+        if new is None or not new.entries or _lacks_episodes(new, facts):
+            return stay("lacks episodes")
+        if _loses_access(feed.url, there.moved_to or url):
+            return stay(_LACKS_LOGIN)
+        return replace(there, moved_to=there.moved_to or url), new, None
 
     async def _fetched(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
@@ -289,18 +298,18 @@ def _without_secrets(url: str) -> str:
 
 
 def _loses_access(old: str, new: str) -> bool:
-    """Tell whether a new address lacks a login or a possible token, whatever episodes it lists."""
+    """Tell whether a new address lacks a password or a token of the query, whatever episodes it lists."""
     before, after = web_address(old), web_address(new)
     values = (value or key for key, value in before.query.items() if key not in _PUBLIC_KEYS)
-    tokens = (before.user, before.password, *values, *_TOKEN.findall(before.path))
-    kept = (after.user, after.password, *chain(*after.query.items()), *_TOKEN.findall(after.path))
+    tokens = (before.user, before.password, *values)
+    kept = (after.user, after.password, *chain(*after.query.items()), *after.parts)
     return not set(filter(None, tokens)).issubset(kept)
 
 
 def _lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
     ids, titles = {one.id for one in new.entries} - {""}, {(one.title, one.time) for one in new.entries}
-    # pkn has not read the entries before this time.
-    since = (new.entries[-1].time or 0) if new.older else 0
+    # A new host may list only the latest episodes.
+    since = min((one.time for one in new.entries if one.time), default=0)
     return any(
         one.id not in ids and (one.title, one.time) not in titles and (one.time or since) >= since
         for one in old.entries

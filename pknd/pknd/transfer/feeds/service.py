@@ -115,6 +115,7 @@ class FeedService:
             added=self._env.now(),
         )
         feed = after_success(feed, now=self._env.now(), every=self._refresher.every, chance=0.5)
+        feed = replace(feed, problem=found.problem)
         feed, is_new = await self._env.store.write(lambda db: _added(db, feed))
         if not is_new:
             return AddedFeeds((), (await self._told(feed),))

@@ -320,7 +320,7 @@ async def test_a_show_comes_with_its_old_episodes_and_counts_the_rest(anna: Insi
 
 @pytest.mark.parametrize(
     ("paid", "public"),
-    [("/feed?auth=secret", (1, 2, 3)), ("/u/k7Qx92ma/feed", (1, 2, 3)), ("/members", (1, 3))],
+    [("/feed?auth=secret", (1, 2, 3)), ("/u/k7Qx92ma/feed", (1, 3)), ("/members", (1, 3))],
 )
 async def test_a_paid_show_does_not_move_to_the_public_one(
     anna: Inside, site: Site, paid: str, public: tuple[int, ...]
@@ -332,6 +332,41 @@ async def test_a_paid_show_does_not_move_to_the_public_one(
     await refreshed(anna.daemon)
     [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
     assert (followed.url, followed.entries) == (site.url(paid), 2)
+    assert f"add {site.url('/public')} if" in (followed.problem or "")
+
+
+@pytest.mark.parametrize("path", ["/s/1a2b3c4d/podcast/rss", "/123456.rss"])
+async def test_a_public_show_moves_to_a_host_that_lists_only_recent_episodes(
+    anna: Inside, site: Site, path: str
+) -> None:
+    moved = f"<itunes:new-feed-url>{site.url('/new')}</itunes:new-feed-url>"
+    site.answers |= {path: told(rss(moved, entry(1), entry(2))), "/new": told(rss(entry(2), entry(3)))}
+    [followed] = (await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url(path)))).added
+    assert (followed.url, followed.problem) == (site.url("/new"), None)
+
+
+@pytest.mark.slow
+async def test_a_refused_move_is_shown_and_tried_once_a_day(
+    anna: Inside, browser: Browser, site: Site
+) -> None:
+    async def unchanged(writer: asyncio.StreamWriter) -> None:
+        is_known = "If-None-Match" in site.requests[-1]
+        writer.write(told(b"", status="304 Same") if is_known else told(old, 'ETag: "a"'))
+
+    old = rss(f"<itunes:new-feed-url>{site.url('/new')}</itunes:new-feed-url>", entry(1), entry(2))
+    site.answers |= {"/": unchanged, "/new": told(rss(entry(1)))}
+    await follow(anna.daemon, site)
+    site.requests.clear()
+    assert not (await refreshed(anna.daemon)).failed
+    assert ["If-None-Match" in request for request in site.requests] == [True]
+    _, page = await browser.get("/feeds")
+    assert "The feed names a new address that lacks episodes" in page and "try failed" not in page
+    site.answers["/new"] = told(rss(entry(1), entry(2)))
+    await keep_up(anna, 1)
+    await refreshed(anna.daemon)
+    await settle()
+    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    assert (followed.url, followed.problem) == (site.url("/new"), None)
 
 
 async def test_a_show_with_a_password_does_not_move_to_another_site(anna: Inside, site: Site) -> None:
@@ -360,3 +395,16 @@ async def test_old_episodes_that_were_never_taken_come_without_news(anna: Inside
     await settle()
     [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
     assert (followed.entries, followed.unread) == (138, 100)
+
+
+@pytest.mark.slow
+async def test_old_episodes_are_no_news_in_place_of_deleted_ones(anna: Inside, site: Site) -> None:
+    episodes = [entry(number, more=ENCLOSURE.replace("1", str(number))) for number in range(105)]
+    site.answers["/"] = told(rss(*episodes[5:]))
+    await anna.daemon.library.items.retract(await follow(anna.daemon, site))
+    await keep_up(anna, 40)
+    site.answers["/"] = told(rss(*episodes))
+    await refreshed(anna.daemon)
+    await settle()
+    [followed] = (await anna.daemon.transfer.feeds.feeds()).feeds
+    assert followed.unread == 99

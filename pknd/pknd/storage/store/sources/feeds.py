@@ -48,17 +48,23 @@ _MARKED = (
 _IS_ARCHIVED = (
     "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
     " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
-    " (SELECT 1 FROM feed_entry AS other CROSS JOIN record AS new ON new.id = other.record"
-    f"  WHERE other.feed = own.feed AND new.dated > old.dated LIMIT 1 OFFSET {MOST_ENTRIES - 1})"
+    " (SELECT 1 FROM feed_entry AS other LEFT JOIN record AS new ON new.id = other.record"
+    "  WHERE other.feed = own.feed AND coalesce(new.dated, other.written) > old.dated"
+    f"  LIMIT 1 OFFSET {MOST_ENTRIES - 1})"
 )
-"""SQL for an episode that is older than the subscription, and not among its show's newest."""
+"""SQL for an episode that is older than the subscription, and not among its show's newest.
+
+A deleted episode has lost its date, and counts as a newer one."""
 _IS_LOST = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
 @value_class
 class StoredFeed:
-    """A feed, with times in ms. `every` is None for the default, and `due` once it has ended."""
+    """A feed, with times in ms. `every` is None for the default, and `due` once it has ended.
+
+    A `problem` without `failures` tells of a move that pkn has not followed.
+    """
 
     number: int
     url: str
