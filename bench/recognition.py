@@ -124,7 +124,8 @@ def _bare_tesseract(scans: Sequence[Path], folder: Path) -> str:
 
 
 def _bare_whisper(file: Path) -> str:
-    from pknd.formats.recognition.sound import RATE, WINDOW_SECONDS
+    from pknd.formats.recognition.sound import RATE
+    from pknd.formats.recognition.steps import WINDOW_SECONDS
     from pknd.formats.recognition.whisper import Model, samples_of
 
     model = Model(Download("system").folder_of(PUBLISHED["base"]))

@@ -13,11 +13,11 @@ import numpy as np
 from pknd.formats.capture.files.media_types import BOXES
 from pknd.formats.capture.traces.boxes import Box, boxes
 from pknd.formats.capture.traces.changes import BadFormat, Read
-from pknd.formats.recognition.programs import FileFailed, NoSound, Runner
+from pknd.formats.recognition.programs import UNKNOWN_FORMAT, FileFailed, NoSound, Runner
+from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 RATE = 16_000
 """Samples a second, of 16 bits each."""
-WINDOW_SECONDS = 30
 COUNT_BYTES = 4
 """Whisper's reply begins with the count of the samples that it is done with."""
 _CHUNK_BYTES = 256 * 1024
@@ -40,17 +40,24 @@ def windows(
     start: int,
     stop: int | None,
     hear: Callable[[bytes], bytes],
+    left_out: Callable[[str], None],
 ) -> Iterator[tuple[int, int, bytes]]:
-    """Yield the first second, the end and the words of each window. Raises FileFailed or NoSound."""
+    """Yield the first second, the end and the words of each window. Raises FileFailed or NoSound.
+
+    `left_out` is told if some tracks are not heard.
+    """
     tracks = _tracks(runner, ffmpeg, read, size)
     mixed = partial(_mixed_windows, runner, ffmpeg, read, size, start, stop, hear)
     with closing(mixed(tracks)) as found:
         try:
             first = list(islice(found, 1))
-        except FileFailed:
-            if len(tracks) == 1:
+        except FileFailed as error:
+            if len(tracks) == 1 or str(error) != UNKNOWN_FORMAT:
                 raise
             # An iPhone adds a spatial track, for which ffmpeg has no decoder.
+            left_out(
+                f"pkn heard only the first of its {len(tracks)} sound tracks, since one has an unknown format"
+            )
             yield from mixed(tracks[:1])
         else:
             yield from chain(first, found)

@@ -14,8 +14,8 @@ from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
 from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
 from pknd.formats.media.reader import Read
 from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
-from pknd.formats.recognition.sound import WINDOW_SECONDS, windows
-from pknd.formats.recognition.steps import Step
+from pknd.formats.recognition.sound import windows
+from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
 
 _TOKENIZER = "27fc476bfe7f17299480be2273fc0608e4d5a99aba2ab5dec5374b4482d1a566"
 PUBLISHED = {
@@ -79,8 +79,9 @@ class Whisper:
         self, read: Read, size: int, start: int, stop: int | None, duration_ms: int | None
     ) -> Iterator[Step]:
         """Recognise a file between two seconds. Raises FileFailed, NoSound or ModelError."""
-        end = start
-        for first, end, words in windows(self._runner, self._ffmpeg, read, size, start, stop, self._hear):
+        end, problems = start, list[str]()
+        heard = windows(self._runner, self._ffmpeg, read, size, start, stop, self._hear, problems.append)
+        for first, end, words in heard:
             if first >= _MOST_SECONDS:
                 raise FileFailed(f"pkn recognises only its first {_MOST_SECONDS // 3600} hours")
             text = words.decode(errors="replace")
@@ -88,7 +89,9 @@ class Whisper:
                 [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
             )
         if not stop and 2 * end + WINDOW_SECONDS < (seconds := (duration_ms or 0) // 1000):
-            yield Step([], end + 1, 1, f"its sound ends at {clock(end)} of {clock(seconds)}")
+            problems.append(f"its sound ends at {clock(end)} of {clock(seconds)}")
+        if problems and not stop:
+            yield Step([], end + 1, 1, "; ".join(problems))
 
     def _hear(self, samples: bytes) -> bytes:
         try:

@@ -7,6 +7,9 @@ from typing import NamedTuple
 
 from pkn_protocol.records.recognised import Paragraph
 
+WINDOW_SECONDS = 30
+"""The longest sound of one step, and so of one paragraph."""
+
 
 class Step(NamedTuple):
     """The paragraphs before the position `end`. `share` is the part of the file that is done, if known."""

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pknd.formats.recognition.sound import RATE, WINDOW_SECONDS
+from pknd.formats.recognition.sound import RATE
+from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 MOST_TOKENS = 224
 """The model stops after so many, which fast speech and some scripts reach."""

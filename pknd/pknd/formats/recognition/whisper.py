@@ -23,7 +23,8 @@ from pknd.formats.hub.download import CONFIG, FAILED, TOKENIZER, WEIGHTS
 from pknd.formats.hub.tensors import Floats
 from pknd.formats.recognition.conversion import convert, vocabulary_of
 from pknd.formats.recognition.programs import NICENESS
-from pknd.formats.recognition.sound import COUNT_BYTES, RATE, WINDOW_SECONDS
+from pknd.formats.recognition.sound import COUNT_BYTES, RATE
+from pknd.formats.recognition.steps import WINDOW_SECONDS
 from pknd.formats.recognition.timestamps import finished
 
 _MEMORY_BYTES = 6 * 1024**3

@@ -9,11 +9,11 @@ from dataclasses import replace
 
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import Paragraph, Part, Recognised, fitting, kind_of, one_line
+from pkn_protocol.records.recognised import SPEECH, Paragraph, Part, Recognised, fitting, kind_of, one_line
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.recognition.programs import FileFailed
-from pknd.formats.recognition.steps import Step
+from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
 from pknd.library.publishing.gate import word_drafts
 from pknd.library.publishing.premises import Overtaken, Premise, same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -87,6 +87,10 @@ async def replace_words(
                     part = _extended(part, step._replace(paragraphs=kept or step.paragraphs), gaps, left_out)
         except FileFailed as error:
             failure, end = error, min(part.end, stop or part.end)
+            if kind_of(version) == SPEECH and end < (stop or old.end):
+                # The last earlier paragraph may go on behind the failure, so it must stay.
+                running = before.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
+                end = max(running[-1].position, start) if running else end
         else:
             end = stop or max(part.end, old.end, start + 1)
         part = replace(part, paragraphs=(*part.paragraphs, *before.clipped(part.end, end).paragraphs))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
@@ -23,10 +24,12 @@ def film(file: Path, options: str) -> bytes:
     return file.read_bytes()
 
 
-def heard(data: bytes, start: int = 0, stop: int | None = None) -> tuple[int, set[int]]:
+def heard(
+    data: bytes, start: int = 0, stop: int | None = None, left_out: Callable[[str], None] = pytest.fail
+) -> tuple[int, set[int]]:
     """Return the seconds and the pitches of the sound."""
     found = windows(
-        Runner(), "ffmpeg", reader_of(data), len(data), start, stop, (b"\x7f" * COUNT_BYTES).__add__
+        Runner(), "ffmpeg", reader_of(data), len(data), start, stop, (b"\x7f" * COUNT_BYTES).__add__, left_out
     )
     samples = np.frombuffer(b"".join(sound for *_, sound in found), "<i2")
     levels = np.abs(np.fft.rfft(samples[RATE : 2 * RATE])) / RATE
@@ -54,7 +57,18 @@ def test_a_stretch_of_a_film_without_a_brand(tmp_path: Path) -> None:
 
 def test_a_track_without_a_decoder_spares_the_first(tmp_path: Path) -> None:
     data = film(tmp_path / "spatial.mov", "-map 1 -map 2 -c:a:1 pcm_s16le").replace(b"sowt", b"apac")
-    assert heard(data) == (10, {400})
+    told = list[str]()
+    assert heard(data, left_out=told.append) == (10, {400})
+    assert "only the first of its 2 sound tracks" in told[0]
+
+
+def test_another_failure_costs_no_track(tmp_path: Path) -> None:
+    def hear(samples: bytes) -> bytes:
+        raise FileFailed("it takes too long")
+
+    data = film(tmp_path / "call.mkv", "-map 1 -map 2")
+    with pytest.raises(FileFailed, match="too long"):
+        next(windows(Runner(), "ffmpeg", reader_of(data), len(data), 0, None, hear, pytest.fail))
 
 
 def test_silence_is_told_from_a_film_without_sound(tmp_path: Path) -> None:
