@@ -108,7 +108,8 @@ def unset_setting(app: App, key: str) -> None:
 def recognise_again(app: App, item: str | None, everything: bool, decline: bool, yes: bool) -> None:
     """Recognise scans and recordings again.
 
-    Without ITEM or --all, it takes the files that were read with another language, model or version of pkn.
+    Without ITEM or --all, it takes the files that were read with another language, model or version of pkn,
+    and those that wait for your yes.
     Corrections stay. A file in which an admin has erased words is never recognised again.
     """
     if item and everything:

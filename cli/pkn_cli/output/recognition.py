@@ -36,6 +36,7 @@ def failure_lines(state: RecognitionState | None) -> Iterator[str]:
         yield f"{count(state.failures - len(state.failed), 'more file')} with missing words"
     if state and state.offered:
         yield (
-            f"a new language, model or version may read {count(state.offered, 'file')} better:"
+            f"pkn may find more words in {count(state.offered, 'file')},"
+            " with a new language, model or version, or after your yes:"
             f" run {typed('config recognise-again')}, or add --decline"
         )

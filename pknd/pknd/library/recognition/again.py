@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 from hashlib import blake2b
 
 from pkn_protocol.pages.history import body_of
@@ -22,7 +23,10 @@ from pknd.storage.store.records.recognised import has_content_of, stored_words
 from pknd.storage.store.records.versions import records_of
 
 ERASED = "an admin has erased words or comments of it, so only a new upload is recognised"
-NEEDS_YES = "an admin has erased words in its team, so reading it needs your yes"
+NEEDS_YES = (
+    "an admin has erased words in its team, so reading it needs your yes;"
+    ' choose "Recognise again" on its page, or name it to `pkn config recognise-again`'
+)
 
 
 def _may_erase_words(drop: Drop) -> bool:
@@ -75,9 +79,12 @@ class TeamErasures:
 
     def __init__(self, db: sqlite3.Connection, view: PeopleView) -> None:
         self._db, self._view = db, view
+
+    @cached_property
+    def _drops(self) -> list[Held]:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
-        drops = map(held_of_row, db.execute(query, (DROP,)))
-        self._drops = [held for held in drops if _may_erase_words(read_drop(held.record))]
+        drops = map(held_of_row, self._db.execute(query, (DROP,)))
+        return [held for held in drops if _may_erase_words(read_drop(held.record))]
 
     @property
     def digest(self) -> str:
@@ -93,6 +100,8 @@ class TeamErasures:
             return _digest(self._drops)
         known = list(filter(None, (first, *earlier)))
         teams = {self._team(record) for record in (version, *(held.record for held in known))}
+        if not any("/" in (team or "") for team in teams):
+            return b""
         drops = [drop for drop in self._drops if self._team(drop.record) in teams]
         return _digest(_later(drops, known) if first else drops)
 
@@ -100,7 +109,9 @@ class TeamErasures:
         """Tell whether a file got its content in a version that is later than its team's erasures."""
         same = _versions_with_content(self._db, version)
         drops = [drop for drop in self._drops if self._team(drop.record) == self._team(version)]
-        return all(held.record.item for held in same) and not _later(drops, same)
+        # A dropped predecessor may have had the same content.
+        earlier = [get(self._db, old) for held in same for old in held.record.replaces]
+        return all(held.record.item for held in same) and None not in earlier and not _later(drops, same)
 
     def _team(self, record: Record) -> str | None:
         return followed_team(self._view.circles.get(record.audience or "")) or record.audience

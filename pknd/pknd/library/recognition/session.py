@@ -36,6 +36,7 @@ from pknd.library.recognition.again import (
     has_erasure,
     has_lost_words,
     has_transcript,
+    refusal_of,
 )
 from pknd.library.recognition.engines import Engines
 from pknd.library.recognition.writing import replace_words, write_steps
@@ -118,24 +119,29 @@ class Session:
         return held
 
     async def _check_packs(self) -> None:
-        is_first, self._packs_due = not self._packs_due, self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
+        self._packs_due = self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
         names, lacking = {SPEECH: self._model}, list[str]()
         with suppress(Missing):  # The first scan reports it.
             found = await self.engines.find_tesseract()
             names[SCAN], missing, lacking = "+".join(sorted(found.packs)), found.missing, found.lacking
             self.missing_pack = Obstacle(str(missing), missing.command) if missing else None
         try:
-            await self._store.write(partial(queue.note_engines, names=names, lacking=lacking))
-            # An upgrade and another model offer all recordings, since the store cannot join their files.
-            if is_first and (recordings := await self._store.read(self._offered_with_transcript)):
-                await self._store.write(partial(queue.note_transcribed, recordings=recordings))
+            # An upgrade and another engine offer all files, since SQL cannot tell which a request refuses.
+            if await self._store.write(partial(queue.note_engines, names=names, lacking=lacking)):
+                refused = await self._store.read(self._refused_offers)
+                await self._store.write(partial(queue.withdraw_offers, versions=refused))
         except DomainError as error:
             if error.code != ErrorCode.NO_ROOM:  # The next file reports that.
                 raise
 
-    def _offered_with_transcript(self, db: sqlite3.Connection) -> list[Cid]:
+    def _refused_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
+        """List the offered versions that a request would refuse, and whether each has a transcript."""
         files = (get_row(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
-        return [held.record.id for held in files if held and has_transcript(db, held)]
+        return {
+            held.record.id: has_transcript(db, held)
+            for held in files
+            if held and refusal_of(db, held, stored_words(db, held.record))
+        }
 
     def _postpone(self, what: str | int, longest: float) -> None:
         """Pause a kind or a file, four times as long after each failure."""
@@ -204,7 +210,7 @@ class Session:
             if erasures.after(version) not in (b"", job.agreed) and not (
                 job.agreed is None and erasures.is_new_upload(version)
             ):
-                raise FileFailed(NEEDS_YES)
+                raise FileFailed(refusal_of(db, held, stored_words(db, version)) or NEEDS_YES)
 
         state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -23,9 +23,11 @@ from pkn_protocol.control.recognition import (
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, Part
 from pknd.base.errors import DomainError
+from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import Step
 from pknd.library.publishing.gate import word_drafts
-from pknd.library.recognition.writing import write_steps
+from pknd.library.recognition.writing import replace_words, write_steps
+from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from tests.support import settling
 from tests.support.audience_changes import change_audience
@@ -179,9 +181,56 @@ async def test_a_computer_that_does_not_know_of_earlier_readings_needs_the_yes_t
         assert {file.item for file in state.failed} == {old, moved} and state.offered == 2
         [file] = (await turn(bruno, "team")).failed
         assert "needs your yes" in file.problem and not await hits(anna, "walrus")
+        assert "pkn config recognise-again" in file.problem
         assert {hit.item for hit in await hits(bruno, "good")} == {uploaded, shared}
         assert (await again(anna)).warning and (await again(anna, confirmed=True)).files == 2
         assert {hit.item for hit in await hits(anna, "walrus")} == {old, moved}
+
+
+async def test_a_new_title_is_no_new_upload_once_the_old_version_is_dropped(tmp_path):
+    async with wiki(tmp_path, "Anna") as (anna,):
+        item = await scanned(anna, tmp_path / "a.pdf", "The walrus swims")
+        await page(anna, "# Zoo\n\nThe walrus")
+        await erase(anna, "walrus")
+        await anna.daemon.library.items.edit(item, EditRequest(title="Renamed"))
+        await anna.daemon.library.items.old_versions.drop(item)
+        [file] = (await turn(anna, "mine")).failed
+        assert "needs your yes" in file.problem and not await hits(anna, "walrus")
+
+
+async def test_no_file_is_offered_that_a_request_would_refuse(tmp_path, english):
+    async with wiki(tmp_path, "Anna") as (anna,):
+        await anna.daemon.social.settings.set("scan_languages", "de")
+        await misread(anna, tmp_path / "a.pdf", {"The walrus swims": "The walrus"})
+        uploaded = await misread(anna, tmp_path / "b.pdf", {"The walrus sleeps": "The walrus"})
+        await erase(anna, "walrus")
+        await turn(anna, "off")
+        await anna.daemon.library.items.edit(
+            uploaded, EditRequest(path=str(scan(tmp_path / "c.pdf", "Otter")))
+        )
+        await page(anna, "# Zoo\n\nThe otter")
+        await erase(anna, "otter")
+        (tmp_path / "deu.traineddata").symlink_to(english)
+        state = await turn(anna, "mine")
+        assert not state.offered and ["only a new upload" in file.problem for file in state.failed] == [True]
+
+
+async def test_a_failure_within_an_earlier_paragraph_of_speech_keeps_it(tmp_path):
+    async def steps(start: int, stop: int | None) -> AsyncGenerator[Step, None]:
+        yield Step([Paragraph(0, "New first")], 20, None)
+        yield Step([Paragraph(20, "New second")], 35, None)
+        raise FileFailed("it takes too long")
+
+    async with (anna := Inside("Anna", tmp_path)).running() as daemon:
+        item = await publish(anna, recording(tmp_path), "private")
+        await write(anna, item, Part(0, 60, (Paragraph(0, "Old first"), Paragraph(30, "Old last")), True))
+        held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
+        assert held is not None
+        old = anna.env.store.read_now(lambda db: stored_words(db, held.record))
+        with pytest.raises(FileFailed):
+            await replace_words(daemon.library.publisher, held.record, old, 1, steps, pytest.fail)
+        await settle()
+        assert await words(anna, item) == ["New first", "New second", "Old last"]
 
 
 async def test_a_move_ends_no_erasure_and_is_none(tmp_path):

@@ -129,23 +129,27 @@ def note_outcome(db: sqlite3.Connection, held: Held, job: Job, *, offer: bool) -
     )
 
 
-def note_engines(db: sqlite3.Connection, names: Mapping[str, str], lacking: Collection[str]) -> None:
+def note_engines(db: sqlite3.Connection, names: Mapping[str, str], lacking: Collection[str]) -> bool:
     """Offer the finished files of a kind again if its languages or its model have changed.
 
     `lacking` are the wanted packs that are not installed. The loss of one promises no better reading.
+    Returns whether a name is new, as all are after an upgrade.
     """
+    stored = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
     for kind, name in names.items():
-        earlier = RECOGNISED_WITH.of(kind).get(db) or name
+        earlier = stored[kind] or name
         if earlier != name and set(earlier.split("+")).isdisjoint(lacking):
             db.execute("UPDATE recognition SET is_offered = 1 WHERE is_done AND kind = ?", (kind,))
         RECOGNISED_WITH.of(kind).put(db, name)
+    return stored != names
 
 
-def note_transcribed(db: sqlite3.Connection, recordings: Collection[Cid]) -> None:
+def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> None:
+    """End the offer for some versions. Those marked True have a transcript, and so are not without words."""
     db.executemany(
-        "UPDATE recognition SET is_offered = 0, no_words = NULL"
-        " WHERE record = (SELECT rowid FROM record WHERE id = ?)",
-        zip(recordings),
+        "UPDATE recognition SET is_offered = 0, no_words = CASE WHEN NOT ?2 THEN no_words END"
+        " WHERE record = (SELECT rowid FROM record WHERE id = ?1)",
+        versions.items(),
     )
 
 
