@@ -287,7 +287,7 @@ class NetworkWing:
 
     async def _expects_guests(self) -> bool:
         """Tell whether an invitation is open, on either side. An inviter can only search by mDNS."""
-        is_joining = not all(attempt.is_over for attempt in self.joining.attempts.values())
+        is_joining = bool(self.joining.open_attempts())
         return is_joining or (self._uses_mdns and await self._hiding.expects_guests())
 
     async def _await_address(self) -> None:

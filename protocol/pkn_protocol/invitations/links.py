@@ -58,7 +58,8 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
     """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
-    return encode({"circle": circle, "admins": [[one.host, one.port] for one in admins[:MOST_ADDRESSES]]})
+    fitting = [[admin.host, admin.port] for admin in admins if len(admin.host.encode()) <= _HOST_BYTES]
+    return encode({"circle": circle, "admins": fitting[:MOST_ADDRESSES]})
 
 
 def read_referral(data: bytes, link: Invitation) -> list[Address]:

@@ -10,12 +10,14 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.records.ids import DeviceId
+from pknd.base import log
 from pknd.network.peers.lookout import WAITING_SECONDS
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
 from tests.support import inside_node
 from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
+from tests.support.links import dial
 from tests.support.page import anna, browser, part_of
 from tests.support.settling import settle
 
@@ -33,6 +35,20 @@ def test_an_inviter_who_returns_after_an_hour_is_joined_within_20_seconds(tmp_pa
         inviter.start()
         inside_node.settle(seconds=20)
         assert guest.pkn("status")["peers_online"] == 1
+
+
+async def test_a_waiting_guest_asks_her_other_peers_ever_more_rarely(tmp_path, monkeypatch):
+    admin, guest, friend = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with admin.running() as daemon:
+        await daemon.social.circles.new("aero", CircleRequest())
+        link = await daemon.network.invitations.invite(InviteRequest(circle="aero"))
+    async with guest.running() as daemon, friend.running():
+        await dial(daemon, friend.daemon)
+        await daemon.network.joins.join(JoinRequest(link.invitation))
+        events = []
+        monkeypatch.setattr(log, "event", lambda name, *_, **__: events.append(name))
+        await settle(900)
+        assert 3 <= events.count("invitation.refused") <= 12
 
 
 @pytest.mark.parametrize(("command", "hurries"), [("doctor", False), ("status", False), ("peers", True)])

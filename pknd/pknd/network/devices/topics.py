@@ -191,7 +191,7 @@ def _write_name(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
 def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     friends = {keys.author, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
     return {
-        row.device.hex(): encode({"author": row.author, "address": row.public_address or row.addresses[0]})
+        row.device.hex(): encode({"author": row.author, "address": row.addresses[0]})
         for row in peers(db)
         if row.author is not None and row.author in friends and row.addresses
     }

@@ -37,7 +37,8 @@ class Introducers:
             if (named := public_address_of(connection, told)) and not is_too_long(Address(*named)):
                 yield Address(*named)
             elif connection.outbound and connection.route.way is Way.DIALLED and is_outside:
-                yield Address(*connection.remote)
+                dialled = Address(*connection.remote)
+                yield Address(connection.address, dialled.port) if is_too_long(dialled) else dialled
             elif told.listeners and is_public(told.listeners[0][0]):
                 yield Address(*told.listeners[0])
 

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Mapping
 from dataclasses import field, replace
 from typing import Protocol
+from weakref import WeakSet
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
@@ -142,10 +143,17 @@ class Attempt:
     admins: tuple[Address, ...] = ()
     """Addresses that members have named for an invitation."""
     round_over: asyncio.Event = field(default_factory=asyncio.Event)
+    asked: WeakSet[Connection] = field(default_factory=WeakSet)
+    """Other hosts that have answered. They are asked again at `ask_again`, however often pkn dials."""
+    ask_again: float = 0.0
 
     def hurry(self, now: float) -> None:
         """Try again as soon as possible."""
-        self.due, self.again = now, True
+        self.due, self.ask_again, self.again = now, now, True
+
+    @property
+    def pause(self) -> float:
+        return min(MOST_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2.0 ** min(self.failures, 16))
 
     @property
     def is_unanswered(self) -> bool:
@@ -237,11 +245,18 @@ class Joining:
         self._wake.set()
 
     def hurry(self) -> None:
-        """Try again the invitations that the network has held up, since the user waits."""
-        for attempt in self.attempts.values():
-            if attempt.is_unanswered and not (attempt.trying or attempt.is_over):
-                attempt.hurry(self._env.monotonic())
+        """Dial again for the open invitations that the network has held up."""
+        for attempt in self.open_attempts():
+            if attempt.is_unanswered and not attempt.trying:
+                attempt.due = self._env.monotonic()
                 self._wake.set()
+
+    def open_attempts(self) -> list[Attempt]:
+        """List the tries of invitations that have not expired. Others go on slowly, for a lost answer."""
+        now = self._env.now()
+        return [
+            tried for tried in self.attempts.values() if not tried.is_over and now < tried.content.expires
+        ]
 
     async def run(self) -> None:
         """Try what is due, also what an earlier run left, as long as the daemon runs."""
@@ -272,10 +287,9 @@ class Joining:
         except Exception as error:
             log.failure("invitation.fault", error, number=attempt.saved.number)
         finally:
-            pause = min(MOST_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2.0 ** min(attempt.failures, 16))
+            attempt.due = self._env.monotonic() + (0 if attempt.again else attempt.pause)
             attempt.trying = False
             attempt.failures += 1
-            attempt.due = self._env.monotonic() + (0 if attempt.again else pause)
             attempt.round_over.set()
             self._wake.set()
 
@@ -312,11 +326,11 @@ class Joining:
 
         Any of them may be an admin: one at an address of the invitation, or one found on the local network.
         """
-        content, asked, refusals = (
-            attempt.content,
-            set(connected_inviters(self._network, attempt.content)),
-            [],
-        )
+        content, asked, refusals = attempt.content, attempt.asked, list[str]()
+        if (now := self._env.monotonic()) >= attempt.ask_again:
+            asked.clear()
+            attempt.ask_again = now + attempt.pause
+        asked.update(connected_inviters(self._network, content))
 
         async def ask(connection: Connection) -> None:
             with contextlib.suppress(InviterNotReached):
@@ -328,7 +342,7 @@ class Joining:
                     await self._directory.invited(connection, content.addresses)
 
         async def ask_all() -> None:
-            connections = set(self._network.connections.values()) - asked
+            connections = set(self._network.connections.values()).difference(asked)
             asked.update(connections)
             await asyncio.gather(*map(ask, connections))
 
