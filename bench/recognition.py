@@ -129,8 +129,9 @@ def _bare_whisper(file: Path) -> str:
     from pknd.formats.recognition.whisper import Model, samples_of
 
     model = Model(Download("system").folder_of(PUBLISHED["base"]))
-    # The same 16 bits as in pkn. On noisy speech the least difference moves all later windows.
-    samples = samples_of(_output("ffmpeg", "-i", file, "-f", "s16le", "-"))
+    # The same 16 bits as in pkn, which reads two channels. On noisy speech any difference moves the windows.
+    as_in_pkn = "aformat=fltp:channel_layouts=stereo,pan=mono|c0=c0"
+    samples = samples_of(_output("ffmpeg", "-i", file, "-af", as_in_pkn, "-f", "s16le", "-"))
     sentences = list[bytes]()
     while len(samples):
         heard = model.heard(samples[: RATE * WINDOW_SECONDS])
