@@ -119,6 +119,8 @@ def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple
 def place_of_item(item: ItemSummary | ItemDetail) -> list[str]:
     """Write how near an item's author is, and its chosen readers. A colleague's item needs one phrase."""
     if item.trust is Trust.NONE and item.distance == 1:
+        if item.audience == "me":
+            return ["to me"]
         return [f"{'formerly in' if item.author_left else 'in'} {harmless(item.audience)}"]
     is_blocked = item.trust is Trust.BLOCKED
     near = "" if item.trust is Trust.SELF else distance_name(item.distance, blocked=is_blocked)

@@ -46,4 +46,6 @@ def conversation_lines(comment: Comment) -> Iterator[str]:
     if comment.enclosure:
         yield f"to read the note: {typed(f'show {item_ref(comment.enclosure)}')}"
     if comment.reply_readers and not comment.own:
-        yield harmless(f"to reply to {comment.speaker}: {command} --onward; to connect: --introduce")
+        yield harmless(
+            f"to reply to {comment.speaker}: {command} TEXT --onward; to connect: {command} --introduce"
+        )

@@ -87,7 +87,7 @@ class Introductions:
         if not request.yes:
             terms = _TERMS.format(to.name, view.name(to.person)[0])
             terms += f" Your name and words go to {to.comment_readers}. {to.delay}"
-            raise question(terms.rstrip(), "nothing was sent")
+            raise question(terms.rstrip(" ."), "nothing was sent")
         try:
             async with self._offering:
                 return await self._offer(ref, to, request.text or "Shall we connect?")
@@ -142,7 +142,7 @@ class Introductions:
             terms = _TERMS.format(name, self._social.people.view.name(offer.author)[0])
             raise question(
                 f"{terms} {name} is the team's admin, and can add other people later."
-                " The question's readers see your name and that you accepted.",
+                " The question's readers see your name and that you accepted",
                 "nothing was sent",
             )
         joining = await self._network.joins.join(JoinRequest(text), is_offer=True)
