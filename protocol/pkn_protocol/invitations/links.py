@@ -58,8 +58,8 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
     """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
-    fitting = [[admin.host, admin.port] for admin in admins if len(admin.host.encode()) <= _HOST_BYTES]
-    return encode({"circle": circle, "admins": fitting[:MOST_ADDRESSES]})
+    fitting = [admin for admin in admins if len(admin.host.encode()) <= _HOST_BYTES][:MOST_ADDRESSES]
+    return encode({"circle": circle, "admins": [[admin.host, admin.port] for admin in fitting]})
 
 
 def read_referral(data: bytes, link: Invitation) -> list[Address]:
