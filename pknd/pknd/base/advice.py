@@ -97,6 +97,8 @@ WORDS: Mapping[Step, str] = {
     Step.REVIEW: "`{pkn} status --review` shows what waits, and resumes sharing",
     Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",
 }
+RECOGNISE_AGAIN = "pkn config recognise-again"
+"""For a file's problem, which is stored as text and so cannot carry a step."""
 
 _PLAIN = frozenset((str, int, float, bool, type(None)))
 """Exact types that hold no next step, as most values of a reply."""

@@ -14,6 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.recognised import PAGE_PLACES, SCAN, Recognised, kind_of
 from pkn_protocol.teams.sections import followed_team
+from pknd.base.advice import RECOGNISE_AGAIN
 from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
@@ -25,7 +26,7 @@ from pknd.storage.store.records.versions import records_of
 ERASED = "an admin has erased words or comments of it, so only a new upload is recognised"
 NEEDS_YES = (
     "an admin has erased words in its team, so reading it needs your yes;"
-    ' choose "Recognise again" on its page, or name it to `pkn config recognise-again`'
+    f' choose "Recognise again" on its page, or name it to `{RECOGNISE_AGAIN}`'
 )
 
 
