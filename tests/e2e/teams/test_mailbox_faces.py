@@ -154,7 +154,7 @@ async def test_the_first_visit_asks_a_guest_for_the_place(tmp_path):
     await team.found()
     async with awake(Inside("Bruno", tmp_path)) as daemon, browser_of(daemon) as browser:
         assert "Shared folder" in (await browser.send("/welcome", name="Bruno", link=team.link))[1]
-        assert "is online" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
+        assert "was reached" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
 
 
 @pytest.mark.needs("chromium")

@@ -322,7 +322,7 @@ def test_an_upgrade_offers_a_better_reading_once_and_a_member_on_0_6_gets_it(tmp
         olga.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
         settle_nodes()
         status = anna.run("status")
-        assert "may read 1 file better" in status.stdout + status.stderr
+        assert "may find more words in 1 file" in status.stdout + status.stderr
         assert "upload it again" in anna.run("show", "memo.amr").stdout
         assert anna.pkn("config", "recognise-again")["files"] == 1
         wait_for("the words", lambda: bool(olga.query('"shed will"', "--local")), seconds=SECONDS)
