@@ -96,12 +96,17 @@ class StateExchange:
             state = self._state(db)
             return (state.sign_changes(), state.blocks()) if self._is_own(db, connection) else (set(), [])
 
+        async def sign() -> list[bytes]:
+            async with self._lock:
+                topics, blocks = await self._env.store.write(work)
+            self._note(topics)
+            return blocks
+
         with contextlib.suppress(ConnectionClosed):
             while True:
-                async with self._lock:
-                    topics, blocks = await self._env.store.write(work)
-                    new, sibling.known = [one for one in blocks if one not in sibling.known], set(blocks)
-                self._note(topics)
+                # The daemon must hear of what was signed, such as a new key, also if the connection ends.
+                blocks = await asyncio.shield(sign())
+                new, sibling.known = [block for block in blocks if block not in sibling.known], set(blocks)
                 for message in _messages(new):
                     await connection.send(message)
                 await sibling.due.wait()
