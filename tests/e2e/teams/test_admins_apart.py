@@ -171,6 +171,7 @@ async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> N
     _, bruno, _, dario = office.people
     bruno.offset = 365 * DAY_MS
     await circles(bruno).unlink("aero")
+    await settle()
     with pytest.raises(DomainError, match="has removed"):
         await join(dario, office.link)
 
