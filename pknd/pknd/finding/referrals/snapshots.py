@@ -123,10 +123,11 @@ def relinked(text: str, pictures: Mapping[str, str]) -> str:
 def without_names(text: str, names: Iterable[str]) -> str:
     """Blank the descriptions and titles of pictures that only repeat a file's name, as editors write them."""
     known = {_letters(part) for name in names for part in (name, PurePosixPath(name).stem)}
+    prose = without_code(text, keeps_elements=True)
     edits = [
         (*found.span(found.lastgroup), "")
         for pattern in _DESCRIPTIONS
-        for found in pattern.finditer(without_code(text, keeps_elements=True))
+        for found in pattern.finditer(prose)
         if found.lastgroup and _letters(text[slice(*found.span(found.lastgroup))]) in known
     ]
     return _spliced(text, edits)

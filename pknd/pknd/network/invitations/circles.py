@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from contextlib import suppress
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
@@ -168,22 +167,21 @@ def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
 def is_offered(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
     """Tell whether a link stands in an introduction that a friend has passed on to the user."""
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
-    for (block,) in db.execute(query, (PASSED_ON,)).fetchall():
-        copy = decoded(block)
-        if not (isinstance(said := copy.body, Comment) and said.introduces and said.encloses):
-            continue
-        if (
-            (note := get(db, said.encloses))
-            and is_enclosure(note.record)
-            and note.record.author == copy.author
-        ):
-            with suppress(BadInvitation):
-                if (
-                    read_invitation(read_text(db, env.store.files, note, most=MOST_READ) or "").pin
-                    == link.pin
-                ):
-                    return True
-    return False
+    copies = (decoded(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
+    return any(_offered_pin(db, env, copy) == link.pin for copy in copies)
+
+
+def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> bytes | None:
+    """Read the pin of the link that a passed-on comment offers, if it offers one."""
+    if not (isinstance(said := copy.body, Comment) and said.introduces and said.encloses):
+        return None
+    note = get(db, said.encloses)
+    if note is None or not is_enclosure(note.record) or note.record.author != copy.author:
+        return None
+    try:
+        return read_invitation(read_text(db, env.store.files, note, most=MOST_READ) or "").pin
+    except BadInvitation:
+        return None
 
 
 def _newest_key(
