@@ -96,7 +96,7 @@ async def replace_words(
         part = replace(part, paragraphs=(*part.paragraphs, *before.clipped(part.end, end).paragraphs))
         part = replace(part.clipped(start, end), is_last=stop is None and failure is None)
         is_same = [text for text in part.paragraphs if text.text] == [*before.clipped(start, end).paragraphs]
-        had_gaps = any(one.has_gaps for one in old.parts if one.start < end and start < one.end)
+        had_gaps = any(stored.has_gaps for stored in old.parts if stored.start < end and start < stored.end)
         if start < end and not (is_same and (old.is_complete or failure) and bool(gaps) == had_gaps):
             parts += _divided(part, gaps, version)
         if failure:

@@ -181,7 +181,7 @@ class LocalDiscovery(RecordUpdateListener):
         addresses = await asyncio.to_thread(interface_addresses) if everywhere or host is None else [host]
         self._loopback = all(map(is_loopback, addresses))
         self._is_offline = everywhere and self._loopback
-        self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
+        self._outer = [address for address in addresses if ":" not in address and not is_loopback(address)]
         return addresses
 
     async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:

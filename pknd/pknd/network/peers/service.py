@@ -240,12 +240,12 @@ class PeerDirectory:
             self._candidates.met(other, author)
         self._dialer.book(device).remove(address)
         self._dialer.add(other, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
-        books = {one: saved_book(self._dialer.book(one)) for one in (device, other)}
+        books = {peer: saved_book(self._dialer.book(peer)) for peer in (device, other)}
 
         def work(db: sqlite3.Connection) -> None:
             add_address(db, other, author, join_address(*address), Found.INTRODUCED)
-            for one, book in books.items():
-                save_book(db, one, book)
+            for peer, book in books.items():
+                save_book(db, peer, book)
 
         await self._env.store.write(work)
 

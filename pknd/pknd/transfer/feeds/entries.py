@@ -87,7 +87,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
     # An old entry without a row may have expired or been deleted, unless it was old when the feed was added.
     # Release 0.6 left those out.
-    never_taken = [one for one in facts.entries if one.time and one.time <= feed.added][MOST_ENTRIES:]
+    never_taken = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][MOST_ENTRIES:]
     old = set(facts.entries[MOST_ENTRIES:] if before else ()).difference(never_taken)
     for guid, (one, last) in listed.items():
         address, digest = one.address, one.digest

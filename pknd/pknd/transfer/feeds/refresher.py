@@ -307,12 +307,13 @@ def _loses_access(old: str, new: str) -> bool:
 
 
 def _lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
-    ids, titles = {one.id for one in new.entries} - {""}, {(one.title, one.time) for one in new.entries}
+    ids = {entry.id for entry in new.entries} - {""}
+    titles = {(entry.title, entry.time) for entry in new.entries}
     # A new host may list only the latest episodes.
-    since = min((one.time for one in new.entries if one.time), default=0)
+    since = min((entry.time for entry in new.entries if entry.time), default=0)
     return any(
-        one.id not in ids and (one.title, one.time) not in titles and (one.time or since) >= since
-        for one in old.entries
+        entry.id not in ids and (entry.title, entry.time) not in titles and (entry.time or since) >= since
+        for entry in old.entries
     )
 
 
