@@ -42,6 +42,19 @@ async def test_a_write_fails_if_the_file_is_deleted_meanwhile(store: Store) -> N
 
 
 @pytest.mark.needs("posix")
+@pytest.mark.parametrize("suffix", ["", "-wal"])
+async def test_a_reader_that_comes_before_the_writer_names_the_deleted_file(
+    store: Store, anna: Person, suffix: str
+) -> None:
+    await store.write(anna.join)
+    deleted = Path(f"{store.path}{suffix}")
+    deleted.unlink()
+    with pytest.raises(StoreReplaced):
+        await store.read(lambda db: db.execute("SELECT * FROM record").fetchall())
+    assert not deleted.exists()
+
+
+@pytest.mark.needs("posix")
 async def test_erasing_works_where_an_emptied_file_gets_another_inode(
     store: Store, anna: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:

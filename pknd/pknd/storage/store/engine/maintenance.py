@@ -125,7 +125,7 @@ class Maintenance:
                         first.set_result(None)
                 if self._closing.wait(pause):
                     return
-        except (OSError, sqlite3.Error) as error:
+        except (OSError, sqlite3.Error, StoreDamaged) as error:
             log.event("store.check_failed", LogLevel.WARNING, error=str(error))
         finally:
             if not first.done():
@@ -136,6 +136,7 @@ class Maintenance:
             return self._pages.check(begin)
         except PageDamaged:
             # The page may have been read while it was written, so SQLite decides.
+            self._soundness.check_before_opening()
             with contextlib.closing(open_reader(self._path)) as connection:
                 problem = problem_of(connection)
             if problem is not None:

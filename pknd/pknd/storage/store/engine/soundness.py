@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,6 +22,8 @@ class Soundness:
         self.damage: StoreDamaged | None = None
         self._log = path.with_name(f"{path.name}-wal")
         self._files = {file: _stat(file) for file in (path, self._log)}
+        # A reader must not compare the files with a state that the writer has since replaced.
+        self._comparing = threading.Lock()
 
     def translated(self, error: BaseException) -> BaseException:
         """Return the typed error for a failure, and remember damage."""
@@ -45,7 +48,7 @@ class Soundness:
     def writing(self, connection: sqlite3.Connection) -> Iterator[None]:
         """Guard a turn of the writer. SQLite itself goes on writing to a file that has lost its name."""
         self.check()
-        self._compare_files(has_written=self._was_log_folded(connection))
+        self._accept_files(has_written=self._was_log_folded(connection))
         try:
             yield
         finally:
@@ -53,7 +56,7 @@ class Soundness:
 
     def note_written(self) -> None:
         """Accept the files as the writer has left them, unless they were replaced meanwhile."""
-        self._compare_files(has_written=True)
+        self._accept_files(has_written=True)
 
     def _was_log_folded(self, connection: sqlite3.Connection) -> bool:
         """Tell whether another program has emptied the log by a checkpoint, which loses nothing."""
@@ -68,21 +71,25 @@ class Soundness:
             return False
         return bool(frames == 0)
 
-    def _compare_files(self, *, has_written: bool) -> None:
+    def _accept_files(self, *, has_written: bool) -> None:
+        with self._comparing:
+            self._files = self._compared_files(has_written=has_written)
+
+    def _compared_files(self, *, has_written: bool) -> dict[Path, os.stat_result | None]:
+        """Return the present state of the files. Raises StoreReplaced."""
+        files = {path: _stat(path) for path in self._files}
         for path, before in self._files.items():
-            now = _stat(path)
-            if before is not None and not _is_same(before, now, has_written=has_written):
+            if before is not None and not _is_same(before, files[path], has_written=has_written):
                 self.found(error := StoreReplaced(path))
                 raise error
-            self._files[path] = now
+        return files
 
     def check_before_opening(self) -> None:
         """Refuse a further connection to a replaced file, since it would spoil the log of the others."""
-        before, now = self._files[self._path], _stat(self._path)
-        if before is not None and not _is_same(before, now, has_written=True):
-            self.found(StoreReplaced(self._path))
         if isinstance(self.damage, StoreReplaced):
             self.check()
+        with self._comparing:
+            self._compared_files(has_written=True)
 
 
 def _is_same(before: os.stat_result, now: os.stat_result | None, *, has_written: bool) -> bool:
