@@ -89,6 +89,16 @@ async def test_any_admin_admits_by_a_link_of_the_founder_who_is_away(office: Off
     assert "Handbook" in readable(dario)
 
 
+async def test_ending_the_links_names_an_admin_who_has_not_heard_of_it(office: Office) -> None:
+    anna, bruno, *_ = office.people
+    assert (await circles(bruno).unlink("aero")).warnings == ("its links no longer work",)
+    await invite(anna)
+    await settle()
+    await office.stop(anna)
+    [said] = (await circles(bruno).unlink("aero")).warnings
+    assert "Anna" in said and "may still admit guests" in said
+
+
 async def test_links_end_for_all_admins_and_members_leave_without_the_founder(
     office: Office,
 ) -> None:

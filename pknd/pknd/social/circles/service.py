@@ -100,9 +100,12 @@ class NamedCircles(SectionCommands, Participation):
                     remove_invitation(db, saved.number)
             return members.end_invitations(db, self._env, view)
 
-        await self.change_members(circle, work)
+        told = await self.change_members(circle, work)
         await self._people.circles_changed(())
-        return with_warnings(await self.circle(ref), "its links no longer work")
+        said = "its links no longer work"
+        if unaware := circle.admins - told - {view.me}:
+            said += f" here; {view.listed(unaware)} may still admit guests until they hear of it"
+        return with_warnings(await self.circle(ref), said)
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
         """Add people to a circle, or rename a member."""
