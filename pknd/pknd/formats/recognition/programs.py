@@ -47,6 +47,13 @@ class FileFailed(Exception):
     """One file cannot be recognised. The message says why."""
 
 
+class UnknownFormat(FileFailed):
+    """A program could not decode its input."""
+
+    def __init__(self) -> None:
+        super().__init__(UNKNOWN_FORMAT)
+
+
 def install_command(program: str | None, languages: Sequence[str] = ()) -> str | None:
     """Write the command that installs a program and packs for tesseract; None if there is none."""
     command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
@@ -77,7 +84,7 @@ class Output:
         if self._failure is not None:
             raise self._failure
         if status:
-            raise FileFailed("it takes too long" if is_late else UNKNOWN_FORMAT)
+            raise FileFailed("it takes too long") if is_late else UnknownFormat()
         return data
 
     def close(self) -> None:

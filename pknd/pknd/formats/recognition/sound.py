@@ -13,7 +13,7 @@ import numpy as np
 from pknd.formats.capture.files.media_types import BOXES
 from pknd.formats.capture.traces.boxes import Box, boxes
 from pknd.formats.capture.traces.changes import BadFormat, Read
-from pknd.formats.recognition.programs import UNKNOWN_FORMAT, FileFailed, NoSound, Runner
+from pknd.formats.recognition.programs import FileFailed, NoSound, Runner, UnknownFormat
 from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 RATE = 16_000
@@ -51,8 +51,8 @@ def windows(
     with closing(mixed(tracks)) as found:
         try:
             first = list(islice(found, 1))
-        except FileFailed as error:
-            if len(tracks) == 1 or str(error) != UNKNOWN_FORMAT:
+        except UnknownFormat:
+            if len(tracks) == 1:
                 raise
             # An iPhone adds a spatial track, for which ffmpeg has no decoder.
             left_out(

@@ -64,6 +64,10 @@ _WITHOUT_DECODER = {
 }
 
 
+class _NeedsYes(FileFailed):
+    """The file is read once the user agrees."""
+
+
 class Session:
     def __init__(
         self,
@@ -152,6 +156,7 @@ class Session:
     async def _take(self, held: Held) -> None:
         kind = kind_of(held.record) or SCAN
         job, no_words = await self._store.read(partial(queue.job_of, held=held)), None
+        needs_yes = False
         try:
             problem, no_words = await self._recognise(held, job)
         except NoSound:
@@ -168,7 +173,7 @@ class Session:
             self._postpone(kind, _MODEL_PAUSE_SECONDS)
             return
         except FileFailed as error:
-            problem = str(error)
+            problem, needs_yes = str(error), isinstance(error, _NeedsYes)
         except (LookupError, OriginalChanged, BadManifest, BadChunk):
             problem = "its content has changed or is damaged on this computer"
         except DomainError as error:
@@ -191,7 +196,7 @@ class Session:
         if problem is not None:
             log.event("recognition.failed", LogLevel.INFO, item=cid_text(held.record.item_id), why=problem)
         job = job._replace(problem=problem, no_words=no_words)
-        await self._store.write(partial(queue.note_outcome, held=held, job=job, offer=problem == NEEDS_YES))
+        await self._store.write(partial(queue.note_outcome, held=held, job=job, offer=needs_yes))
 
     async def _recognise(self, held: Held, job: queue.Job) -> tuple[str | None, str | None]:
         """Recognise what is due of a file. Return why words are missing, or else why it has none."""
@@ -210,7 +215,8 @@ class Session:
             if erasures.after(version) not in (b"", job.agreed) and not (
                 job.agreed is None and erasures.is_new_upload(version)
             ):
-                raise FileFailed(refusal_of(db, held, stored_words(db, version)) or NEEDS_YES)
+                refusal = refusal_of(db, held, stored_words(db, version))
+                raise FileFailed(refusal) if refusal else _NeedsYes(NEEDS_YES)
 
         state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:
