@@ -43,6 +43,11 @@ class Inside:
         skipped: float = getattr(self._loop, "skipped", 0)
         return int((time.time() + skipped) * 1000) + self.offset
 
+    def pass_time(self, ms: int) -> None:
+        """Move the clock on. After a mere change of `offset` the daemon connects anew at its next look."""
+        self.offset += ms
+        self.daemon.network.clocks.has_jumped()
+
     @asynccontextmanager
     async def running(self) -> AsyncIterator[Daemon]:
         one_core.pin()

@@ -162,7 +162,8 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
         await settle()
         assert await is_told()
         await note(bruno, "Late", "public")
-        anna.offset = bruno.offset = days * DAY
+        anna.pass_time(days * DAY)
+        bruno.pass_time(days * DAY)
         if not days:
             await anna.config.unset("max_disk")
         await a.network.sync.people_changed()

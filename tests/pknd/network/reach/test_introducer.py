@@ -194,7 +194,7 @@ async def test_one_person_cannot_take_all_pipes_and_a_helper_has_more(scene: Sce
 
 async def test_bytes_are_limited_by_the_second_and_by_the_day(scene: Scene) -> None:
     day_ms = 24 * 3_600_000
-    scene.hugo.offset = day_ms - scene.hugo.now() % day_ms
+    scene.hugo.pass_time(day_ms - scene.hugo.now() % day_ms)
     await scene.hugo.config.set("relay_per_second", "100 kB")
     await scene.hugo.config.set("relay_per_day", "300 kB")
     one, other = await scene.pipe()
@@ -205,7 +205,7 @@ async def test_bytes_are_limited_by_the_second_and_by_the_day(scene: Scene) -> N
     assert await is_closed(other)
     assert (await scene.anna.ask(m.Relay(scene.bruno.device))).state is EXHAUSTED
     assert (await scene.bruno.ask(m.Relay(scene.anna.device))).state is AGREED
-    scene.hugo.offset += day_ms
+    scene.hugo.pass_time(day_ms)
     assert await carries(*await scene.pipe())
 
 
