@@ -103,8 +103,11 @@ class NamedCircles(SectionCommands, Participation):
         told = await self.change_members(circle, work)
         await self._people.circles_changed(())
         said = "its links no longer work"
-        if unaware := circle.admins - told - {view.me}:
-            said += f" here; {view.listed(unaware)} may still admit guests until they hear of it"
+        view = self._people.view
+        if unaware := view.circles.get(circle.id, circle).admins - told - {view.me}:
+            said += (
+                f" here; {view.listed(unaware)} may still admit guests, so repeat this when they are online"
+            )
         return with_warnings(await self.circle(ref), said)
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
