@@ -61,8 +61,10 @@ async def test_erasing_works_where_an_emptied_file_gets_another_inode(
     statements: list[str] = []
 
     def stat_on_fat(path: Path) -> os.stat_result:
-        mode, inode, *rest = path.stat()
-        emptied = statements.count("PRAGMA wal_checkpoint(TRUNCATE)") if path != store.path else 0
+        mode, inode, *rest = found = path.stat()
+        # The last statement may still be running.
+        done = statements[:-1] if found.st_size else statements
+        emptied = done.count("PRAGMA wal_checkpoint(TRUNCATE)") if path != store.path else 0
         return os.stat_result((mode, inode + emptied, *rest))
 
     monkeypatch.setattr(soundness, "_stat", stat_on_fat)

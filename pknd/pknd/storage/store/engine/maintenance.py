@@ -125,6 +125,8 @@ class Maintenance:
                         first.set_result(None)
                 if self._closing.wait(pause):
                     return
+        except Closing:
+            return
         except (OSError, sqlite3.Error, StoreDamaged) as error:
             log.event("store.check_failed", LogLevel.WARNING, error=str(error))
         finally:
@@ -136,6 +138,7 @@ class Maintenance:
             return self._pages.check(begin)
         except PageDamaged:
             # The page may have been read while it was written, so SQLite decides.
+            self._go_on()
             self._soundness.check_before_opening()
             with contextlib.closing(open_reader(self._path)) as connection:
                 problem = problem_of(connection)
