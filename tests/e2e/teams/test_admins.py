@@ -95,8 +95,22 @@ async def test_ending_the_links_names_an_admin_who_has_not_heard_of_it(office: O
     await invite(anna)
     await settle()
     await office.stop(anna)
-    [said] = (await circles(bruno).unlink("aero")).warnings
+    _, said = (await circles(bruno).unlink("aero")).warnings
     assert "Anna" in said and "may still admit guests" in said
+
+
+async def test_a_single_admin_is_told_to_end_the_links_on_her_other_computer(tmp_path: Path) -> None:
+    async with open_office(tmp_path, admin=False) as office:
+        anna, _, _, dario = office.people
+        laptop = another_machine(anna)
+        await machines.join(laptop, anna)
+        await office.start(laptop)
+        await meet(laptop, anna)
+        await settle()
+        assert "repeat this there" in (await circles(laptop).unlink("aero")).warnings[-1]
+        await circles(anna).unlink("aero")
+        with pytest.raises(DomainError, match="has removed"):
+            await join(dario, office.link)
 
 
 async def test_links_end_for_all_admins_and_members_leave_without_the_founder(

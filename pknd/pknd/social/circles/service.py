@@ -34,7 +34,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circles import choose_circle, opt_into_circle, rostered_circles
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
-from pknd.storage.store.social.people import holder_of_petname
+from pknd.storage.store.social.people import devices_of, holder_of_petname
 from pknd.storage.store.social.teams import known_circle
 
 _NOT_TOLD = "no member is connected; they learn of it when this computer reaches one"
@@ -102,13 +102,14 @@ class NamedCircles(SectionCommands, Participation):
 
         told = await self.change_members(circle, work)
         await self._people.circles_changed(())
-        said = "its links no longer work"
-        view = self._people.view
-        if unaware := view.circles.get(circle.id, circle).admins - told - {view.me}:
-            said += (
-                f" here; {view.listed(unaware)} may still admit guests, so repeat this when they are online"
-            )
-        return with_warnings(await self.circle(ref), said)
+        said = []
+        if unaware := self._people.view.circles.get(circle.id, circle).admins - told - {view.me}:
+            said.append(f"{view.listed(unaware)} may still admit guests; repeat this when they are online")
+        # Under a roster only the computer that made a link knows it, and nobody is told.
+        if view.me not in told and len(await self._env.store.read(lambda db: devices_of(db, view.me))) > 1:
+            said.append("your other computers may still admit guests; repeat this there")
+        ended = "its links no longer work" + (" on this computer" if said else "")
+        return with_warnings(await self.circle(ref), ended, *said)
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
         """Add people to a circle, or rename a member."""
