@@ -16,7 +16,7 @@ from pknd.base import log
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
-from pknd.storage.store.engine.readers import open_reader
+from pknd.storage.store.engine.readers import open_checked_reader
 from pknd.storage.store.engine.soundness import Soundness, problem_of
 from pknd.storage.store.errors import StoreDamaged
 
@@ -102,8 +102,7 @@ class Maintenance:
     def _make(self, replace_all: bool) -> Path:
         self._go_on()
         self._soundness.check()
-        self._soundness.check_before_opening()
-        with contextlib.closing(open_reader(self._path)) as connection:
+        with contextlib.closing(open_checked_reader(self._path, self._soundness)) as connection:
             return make_backup(
                 connection,
                 self._path.parent,
@@ -139,8 +138,7 @@ class Maintenance:
         except PageDamaged:
             # The page may have been read while it was written, so SQLite decides.
             self._go_on()
-            self._soundness.check_before_opening()
-            with contextlib.closing(open_reader(self._path)) as connection:
+            with contextlib.closing(open_checked_reader(self._path, self._soundness)) as connection:
                 problem = problem_of(connection)
             if problem is not None:
                 self._soundness.found(StoreDamaged(self._path, problem))

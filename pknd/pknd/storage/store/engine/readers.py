@@ -35,6 +35,12 @@ def open_reader(path: Path) -> sqlite3.Connection:
     return connection
 
 
+def open_checked_reader(path: Path, soundness: Soundness) -> sqlite3.Connection:
+    """Open a reader beside this process's writer. Raises StoreReplaced."""
+    soundness.check_before_opening()
+    return open_reader(path)
+
+
 class ReaderPool:
     """A thread pool that opens its connections lazily."""
 
@@ -96,8 +102,7 @@ class ReaderPool:
     def _snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
         connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
         if connection is None:
-            self._soundness.check_before_opening()
-            connection = open_reader(self._path)
+            connection = open_checked_reader(self._path, self._soundness)
             self._local.connection = connection
             self._connections.append(connection)
         is_nested = connection.in_transaction
