@@ -10,11 +10,11 @@ from pknd.finding.copies.service import Copies
 from pknd.finding.news.gatherer import Gatherer
 from pknd.finding.news.service import NewsFeed
 from pknd.finding.news.watching import Watching
-from pknd.finding.referrals.enclosures import Enclosures
-from pknd.finding.referrals.introductions import Introductions
-from pknd.finding.referrals.note_answers import NoteAnswers
-from pknd.finding.referrals.relay import Relay
-from pknd.finding.referrals.service import Referrals
+from pknd.finding.questions.enclosures import Enclosures
+from pknd.finding.questions.introductions import Introductions
+from pknd.finding.questions.note_answers import NoteAnswers
+from pknd.finding.questions.relay import Relay
+from pknd.finding.questions.service import Referrals
 from pknd.finding.search.discovering import Discovering
 from pknd.finding.search.matching.matcher import Matchers
 from pknd.finding.search.matching.reading import TextReader

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.snapshots import local_links, relinked, snapshot, without_names
+from pknd.finding.questions.snapshots import local_links, relinked, snapshot, without_names
 from tests.support.sizes import promised
 
 ID = "bafyreigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"

@@ -18,9 +18,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import MOST_ANSWERS, MOST_PICTURES, PICTURE_BYTES
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
-from pknd.finding.referrals.records import own_name
-from pknd.finding.referrals.snapshots import local_links, relinked, snapshot, without_names
+from pknd.finding.questions.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
+from pknd.finding.questions.records import own_name
+from pknd.finding.questions.snapshots import local_links, relinked, snapshot, without_names
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.traces.removal import is_cleanable

@@ -19,9 +19,9 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
 from pknd.base.advice import join_command
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.enclosures import GATHER_SECONDS, Enclosures
-from pknd.finding.referrals.note_answers import Addressee, NoteAnswers
-from pknd.finding.referrals.records import own_name
+from pknd.finding.questions.enclosures import GATHER_SECONDS, Enclosures
+from pknd.finding.questions.note_answers import Addressee, NoteAnswers
+from pknd.finding.questions.records import own_name
 from pknd.library.references import find_record
 from pknd.library.remarks.onward import is_meant_for
 from pknd.library.remarks.service import Enclosed, Remarks

@@ -16,8 +16,8 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, is_enclosure
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
-from pknd.finding.referrals.records import has_ended, is_retracted, own_name
-from pknd.finding.referrals.snapshots import local_links, relinked
+from pknd.finding.questions.records import has_ended, is_retracted, own_name
+from pknd.finding.questions.snapshots import local_links, relinked
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading

@@ -15,8 +15,8 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.referrals import ANSWER_BYTES, ANSWERS, MOST_ANSWERS, PASSED_ON, REPLIES
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.enclosures import GATHER_SECONDS, Enclosures
-from pknd.finding.referrals.records import Copy, has_ended, is_retracted, own_copies, own_name, own_referrals
+from pknd.finding.questions.enclosures import GATHER_SECONDS, Enclosures
+from pknd.finding.questions.records import Copy, has_ended, is_retracted, own_copies, own_name, own_referrals
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft

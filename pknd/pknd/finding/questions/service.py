@@ -24,7 +24,7 @@ from pkn_protocol.records.referrals import (
 )
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.finding.referrals.records import own_name, own_referrals
+from pknd.finding.questions.records import own_name, own_referrals
 from pknd.finding.search.discovering import Discovering
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
