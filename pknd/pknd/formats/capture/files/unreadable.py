@@ -6,6 +6,7 @@ import errno
 import os
 from pathlib import Path
 
+from pkn_system import system
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.regular_files import NotRegular
@@ -48,8 +49,8 @@ def check_downloaded(path: Path | str) -> None:
 def is_foreign(error: OSError) -> bool:
     """Tell whether a read was denied because the file belongs to another account, such as a server's."""
     try:
-        return error.errno == errno.EACCES and os.lstat(error.filename).st_uid != Path.home().stat().st_uid
-    except (OSError, RuntimeError):
+        return error.errno == errno.EACCES and not system.is_own(Path(error.filename))
+    except OSError:
         return False
 
 
