@@ -24,6 +24,7 @@ from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.saving import mark_download, safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
+from pkn_protocol.media_types import suffix_for
 from pkn_system import system
 
 _DEFAULT_SECONDS = 30.0
@@ -103,10 +104,7 @@ def _own_name(app: App, item: str) -> str:
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     if detail.name:
         return safe_name(detail.name)
-    import mimetypes
-
-    ending = mimetypes.guess_extension(detail.media_type or "") or ""
-    return safe_name(detail.title, ending)
+    return safe_name(detail.title, suffix_for(detail.media_type or ""))
 
 
 def _spare(item: str, output: str) -> None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Mapping
-from mimetypes import guess_extension
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import circle_of_one
@@ -69,7 +69,7 @@ class Enclosures:
         for number, (link, held) in enumerate(pictures.items(), 1):
             media_type, data = await self.content(held)
             # The file's own name may tell more than the picture does.
-            name = f"picture-{number}{guess_extension(media_type) or ''}"
+            name = f"picture-{number}{suffix_for(media_type)}"
             picture = Captured(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
             [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
 

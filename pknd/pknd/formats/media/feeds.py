@@ -5,7 +5,6 @@ from __future__ import annotations
 import calendar
 import io
 import json
-import mimetypes
 import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,6 +16,7 @@ from urllib.parse import urljoin
 import feedparser
 import lxml.html
 
+from pkn_protocol.media_types import media_type_for
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.feed_facts import (
     MOST_ENCLOSURES,
@@ -51,13 +51,6 @@ _TRANSCRIPT = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcri
 _TRANSCRIPT_NAME = "podcasttranscript"
 _TRANSCRIPT_FORMATS = {"vtt": 0, "srt": 1, "x-subrip": 1}
 """By the end of their type or address. WebVTT comes first, since it names speakers."""
-_MEDIA_TYPES = {
-    **mimetypes.MimeTypes().types_map[True],
-    ".m4a": "audio/mp4",
-    ".ogg": "audio/ogg",
-    ".flac": "audio/flac",
-    ".m4v": "video/mp4",
-}
 _ENDS_READ = 2 * MOST_ENTRIES
 _EPISODE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MOST_DEPTH = 5_000
@@ -292,7 +285,7 @@ def _media_type(stated: object, url: str) -> str:
     kind = one_line(str(stated or "")).lower().partition(";")[0]
     if "/" in kind and kind not in ("text/html", "application/octet-stream"):
         return kind
-    return _MEDIA_TYPES.get("." + url.partition("?")[0].rpartition(".")[2].lower(), kind)
+    return media_type_for(url.partition("?")[0]) or kind
 
 
 def _enclosures(given: Any, base: str) -> tuple[Enclosure, ...]:

@@ -6,11 +6,11 @@ import os
 import sqlite3
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
-from mimetypes import guess_extension
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.work import FileNote
+from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
@@ -228,7 +228,7 @@ def file_name(one: Exported) -> str:
         if name is not None and text_type(name) == MARKDOWN:
             return portable_name(name)
         return portable_name(one.title, ".md")
-    return portable_name(name) if name else portable_name(one.title, guess_extension(one.media_type) or "")
+    return portable_name(name) if name else portable_name(one.title, suffix_for(one.media_type))
 
 
 def _may_stay(path: str, wanted: str, source: Path | None) -> bool:

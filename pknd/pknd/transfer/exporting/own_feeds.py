@@ -8,7 +8,6 @@ import sqlite3
 from base64 import urlsafe_b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
-from mimetypes import guess_extension
 from pathlib import Path, PurePath
 from urllib.parse import quote
 
@@ -23,6 +22,7 @@ from pkn_protocol.control.feeds import (
 )
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
+from pkn_protocol.media_types import suffix_for
 from pknd.base.disk import (
     Replacement,
     replace_file,
@@ -115,7 +115,7 @@ class FeedExport:
 
 def _name(item: ItemDetail) -> str:
     """Name a file by its item, so that it keeps its address."""
-    ending = PurePath(item.name or "").suffix or guess_extension(item.media_type or "") or ""
+    ending = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
     return portable_name(item.id[-_ID_CHARS:], ending)
 
 

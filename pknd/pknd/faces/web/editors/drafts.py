@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import mimetypes
 import re
 from dataclasses import replace
 from urllib.parse import quote
@@ -12,6 +11,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from pkn_protocol.control.drafts import Draft
+from pkn_protocol.media_types import media_type_for
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
@@ -68,7 +68,7 @@ async def _file(request: web.Request) -> web.StreamResponse:
     if (data := await request.app[FACE].library.drafts.file(request.query.get("draft", ""), name)) is None:
         raise web.HTTPNotFound
     headers = {"Content-Disposition": "attachment", "Content-Security-Policy": "default-src 'none'; sandbox"}
-    return web.Response(body=data, content_type=mimetypes.guess_type(name)[0], headers=headers)
+    return web.Response(body=data, content_type=media_type_for(name), headers=headers)
 
 
 async def _save(request: web.Request) -> web.StreamResponse:

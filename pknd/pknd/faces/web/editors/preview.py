@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import mimetypes
 import re
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, unquote
@@ -11,6 +10,7 @@ from urllib.parse import quote, unquote
 from aiohttp import web
 from markupsafe import Markup
 
+from pkn_protocol.media_types import media_type_for
 from pkn_protocol.records.paths import typed_path
 from pkn_protocol.text.conflicts import NAMED_MARK
 from pkn_protocol.values import value_class
@@ -96,7 +96,7 @@ async def _preview(request: web.Request) -> web.StreamResponse:
 async def _pending(request: web.Request) -> web.StreamResponse:
     """Send a picture that waits for its form."""
     file = request.app[FACE].pending.get(request.match_info["key"])
-    if file is None or (media_type := mimetypes.guess_type(file.path.name)[0] or "") not in PICTURES:
+    if file is None or (media_type := media_type_for(file.path.name) or "") not in PICTURES:
         raise web.HTTPNotFound
     policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
     return web.FileResponse(

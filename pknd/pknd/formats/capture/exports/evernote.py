@@ -15,11 +15,11 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from hashlib import md5
 from itertools import count
-from mimetypes import guess_extension
 from pathlib import Path
 from typing import IO
 from xml.parsers import expat
 
+from pkn_protocol.media_types import suffix_for
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
 from pknd.formats.capture.fields.dates import moment_of
@@ -256,7 +256,7 @@ class _Reader:
         if one is None:
             return
         one.file.close()
-        name = one.name or f"{self._note.title or 'attachment'}{guess_extension(one.mime) or ''}"
+        name = one.name or f"{self._note.title or 'attachment'}{suffix_for(one.mime)}"
         if one.is_damaged or one.rest:
             self._out.failed(name, f'the attachment of "{self._note.title}" is damaged')
             self.close()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable, Mapping
 from itertools import count
-from mimetypes import guess_extension
 from pathlib import PurePosixPath
 
+from pkn_protocol.media_types import suffix_for
 from pkn_protocol.records.ids import Cid
 from pknd.transfer.exporting.layout import Exported
 
@@ -52,5 +52,5 @@ def give_paths(items: Iterable[Exported], earlier: Mapping[Cid, str]) -> None:
 def file_path(one: Exported, *, own: bool) -> str:
     """Name the file of a content. Its ending is none that a web server or a browser would run."""
     shown = one.media_type.startswith(_SHOWN) and (own or "xml" not in one.media_type.lower())
-    ending = guess_extension(one.media_type, strict=False) if shown else None
+    ending = suffix_for(one.media_type) if shown else ""
     return f"files/{PurePosixPath(one.path).stem}{ending or '.bin'}"
