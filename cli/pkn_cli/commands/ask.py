@@ -9,26 +9,27 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.output.references import author_name
+from pkn_cli.output.references import author_name, item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_given
-from pkn_protocol.control.discovering import WHO, Experts, WhoRequest
+from pkn_protocol.control.discovering import SOLVED_LIKE, WHO, Experts, Related, SolvedRequest, WhoRequest
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 
-_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
+CONSENT = "pass it on to a friend, a colleague or a team, with your name"
 _NAMED = 3
 
 
 @command(
     "ask",
-    prints="the question's reference, title, kind and size, and who may read it. On stderr, readers who "
-    "may know the answer.",
+    prints="the question's reference, title, kind and size, and who may read it. On stderr, similar "
+    "solved questions, and readers who may know the answer.",
     examples=[
         "pkn ask 'Why do golf balls have dimples?'",
         "pkn ask How warm should a starter be --tag baking --to public",
@@ -44,7 +45,7 @@ _NAMED = 3
 @click.option(
     "--onward/--no-onward",
     default=None,
-    help=f"Let its readers {_CONSENT} (default: ask on a terminal, else no).",
+    help=f"Let its readers {CONSENT} (default: ask on a terminal, else no).",
 )
 def ask(
     app: App,
@@ -64,7 +65,7 @@ def ask(
     TEXT is the question, or - for standard input. Without TEXT your editor opens. Undo: pkn retract.
     """
     if onward is None and audience not in ("public", "private") and not app.json and can_ask():
-        onward = click.confirm(f"May its readers {_CONSENT}?", default=True, err=True)
+        onward = click.confirm(f"May its readers {CONSENT}?", default=True, err=True)
     question = text_given(text, "question")
     request = PublishRequest(
         text=question,
@@ -81,10 +82,18 @@ def ask(
     published = app.result(Published, reply)
     print_published(app, published)
     if onward:
-        app.note(f"its readers may {_CONSENT}")
-    # The question is published, also if this fails.
+        app.note(f"its readers may {CONSENT}")
+    # The question is published, also if these fail.
+    with suppress(Failure):
+        _name_solved(app, published.title)
     with suppress(Failure):
         _name_experts(app, published.title, published.audience)
+
+
+def _name_solved(app: App, question: str) -> None:
+    for solved in read(Related, app.client.json(SOLVED_LIKE, SolvedRequest(question))).items:
+        showing = typed(f"show {item_ref(solved.item)}")
+        app.note(harmless(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
 
 
 def _name_experts(app: App, question: str, audience: str) -> None:

@@ -9,6 +9,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
+from pkn_cli.commands.ask import CONSENT
 from pkn_cli.commands.move import move_item, move_options
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App, typed
@@ -63,6 +64,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
+@click.option("--onward", is_flag=True, help=f"For your question: let its readers {CONSENT}.")
 @click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
 @options.hidden(move_options)
 def edit(
@@ -79,6 +81,7 @@ def edit(
     kind: str | None,
     suggest: bool,
     message: str,
+    onward: bool,
     discard_draft: bool,
     **moving: Any,
 ) -> None:
@@ -106,7 +109,7 @@ def edit(
     if append is not None and (source or audience or discard_draft):
         raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
     is_placed = any(moving[name] for name in ("before", "after", "first", "audience"))
-    has_change = any((source, append, title, tags, folder, is_placed, no_tags, lang, kind, suggest))
+    has_change = any((source, append, title, tags, folder, is_placed, no_tags, lang, kind, suggest, onward))
     if correct is not None:
         if has_change or discard_draft:
             raise click.UsageError("--correct goes with no other change")
@@ -120,7 +123,7 @@ def edit(
         discard(app, item)
         return
     if audience is not None:
-        if source or tags or no_tags or lang or suggest or message:
+        if source or tags or no_tags or lang or suggest or message or onward:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         move_item(app, item, folder=folder, title=title, kind=kind, **moving)
         return
@@ -138,6 +141,7 @@ def edit(
         folder=folder,
         kind=None if kind is None else Kind(kind),
         restore=source is None and split_version(item)[1] is not None,
+        onward=onward,
     )
     is_folder = item.endswith("/") and (folder is not None or title is not None or is_moving)
     is_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
@@ -159,6 +163,8 @@ def edit(
                 raise
             reply = app.client.json(EDIT.of(item), plain)
     print_published(app, app.result(Published, reply))
+    if onward:
+        app.note(f"its readers may {CONSENT}")
 
 
 def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:

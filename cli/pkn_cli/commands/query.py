@@ -36,7 +36,7 @@ from pkn_system import system
 @command(
     "query",
     prints="the best results: rank, reference and title; author, distance, age and tags; a passage with "
-    "the matching words marked.",
+    "the matching words marked. On stderr, the command that asks people instead.",
     examples=[
         "pkn query layer -turbulent",
         "pkn query '\"boundary layer\" drag' --tag physics --since 30d",
@@ -180,6 +180,7 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
         app.note(note)
     if is_terminal(sys.stdout) and result.complete:
         app.note(f"{count(len(result.hits), 'result')} in {result.elapsed_ms:.0f} ms, {asked}")
+    _offer_question(app, result)
 
 
 def _offer_question(app: App, result: QueryResult) -> None:

@@ -315,6 +315,8 @@ class Items:
             writers=plan.shared.writers if plan.shared else (),
             draft=plan.shared.draft if plan.shared else None,
         )
+        if request.onward:
+            draft = draft.stating(onward=True, relays=True)
         [made] = await self._publisher.publish([draft])
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:

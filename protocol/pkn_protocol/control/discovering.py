@@ -1,4 +1,4 @@
-"""Shapes of `/v1/who` and `/v1/items/{item}/related`."""
+"""Shapes of `/v1/who`, `/v1/solved` and `/v1/items/{item}/related`."""
 
 from __future__ import annotations
 
@@ -70,5 +70,12 @@ class RelatedFilter:
     limit: int = between(1, MOST_RELATED, DEFAULT_RELATED)
 
 
+@dataclass(frozen=True, slots=True)
+class SolvedRequest:
+    question: str
+    """The title of a question that the user means to ask."""
+
+
+SOLVED_LIKE = Route("POST /v1/solved", SolvedRequest, Related, "Find solved questions like a new one")
 WHO = Route("POST /v1/who", WhoRequest, Experts, "Find people who wrote on a subject")
 RELATED = Route("GET /v1/items/{item}/related", RelatedFilter, Related, "List similar items")

@@ -97,6 +97,8 @@ class EditRequest:
     """Absolute path where the text's paths begin. Newly shown files, as `![](a.png)`, are attached."""
     append: str | None = None
     """Text to add at the end of the current one, in place of `path` and `text`."""
+    onward: bool = False
+    """The readers of the user's question may now pass it on to a friend, a colleague or a team."""
 
 
 @dataclass(frozen=True, slots=True)

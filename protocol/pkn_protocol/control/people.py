@@ -181,7 +181,7 @@ class Readable:
         lost = (
             f"They are then deleted for {', '.join(self.friends)}."
             if self.friends
-            else "No friend loses them."
+            else "You have no friends here yet, so nobody loses them."
         )
         return f"{lost} Their old versions and comments stay only as text in private notes."
 

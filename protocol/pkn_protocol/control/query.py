@@ -188,13 +188,16 @@ class QueryResult:
     teams_off: tuple[str, ...] = ()
     """The teams that the user has switched off."""
     askable: tuple[str, ...] = ()
-    """In a final result, the audiences in which a question would have readers: `trusted` and teams."""
+    """In a final result, the audiences in which a question would have readers: `trusted`, teams, and
+    people with whom the user is connected."""
 
     def reach(self) -> list[str]:
         """Say who was asked, in clauses."""
-        clauses = [f"asked {_few(self.asked)}" if self.asked else "no other computer was asked"]
+        clauses = [
+            f"the search went to {_few(self.asked)}" if self.asked else "no other computer got the search"
+        ]
         if self.forwarders:
-            clauses.append(f"{_few(self.forwarders)} passed it on, without your name")
+            clauses.append(f"{_few(self.forwarders)} forwarded it, without your name")
         if self.colleagues_missed and self.colleagues_asked:
             clauses += [
                 "searched the team's notes on this computer",

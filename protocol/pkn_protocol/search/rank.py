@@ -47,6 +47,8 @@ COMMENT_SHARE = 0.5
 DEFAULT_WEIGHTS = Weights()
 PASSER_BY = 1e-9
 """Factor for a stranger whom no friend stands behind. It is below the ratio of any two text scores."""
+SOLVED = 1.5
+"""Factor for a solved question by a known person. It outweighs the lead of a newer repetition."""
 _NEITHER, _BEST = 3, 5
 """The neutral and the best rating."""
 _AGELESS = frozenset({"page", "file"})
@@ -62,6 +64,7 @@ class Rank:
     freshness: float
     claim: float = 1.0
     ratings: float = 1.0
+    solved: float = 1.0
 
     @property
     def is_passer_by(self) -> bool:
@@ -69,11 +72,12 @@ class Rank:
 
     @property
     def score(self) -> float:
-        return self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
+        score = self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
+        return score * self.solved
 
     def with_text(self, text: float) -> Rank:
         """Return the same factors with another text score."""
-        return Rank(text, self.distance, self.crowd, self.freshness, self.claim, self.ratings)
+        return Rank(text, self.distance, self.crowd, self.freshness, self.claim, self.ratings, self.solved)
 
     def explained(self) -> dict[str, float]:
         """Return the factors by name. Their product is the score."""
@@ -84,6 +88,7 @@ class Rank:
             "ratings": self.ratings,
             "freshness": self.freshness,
             "claim": self.claim,
+            **({} if self.solved == 1.0 else {"solved": self.solved}),
         }
 
 

@@ -97,6 +97,8 @@ class Variants:
         for place in near:
             shown = groups[place].shown
             if shown.standing >= one.standing:
+                if _are_separate_questions(shown.record, one.record):
+                    continue
                 compare = _sameness if shown.is_team_page and one.is_team_page else self._likeness
                 likeness = compare(shown.record, one.record)
                 if likeness is not None:
@@ -138,6 +140,11 @@ class Variants:
                 known = {}
             self._read[record.id] = known
         return known
+
+
+def _are_separate_questions(shown: Record, other: Record) -> bool:
+    """Tell whether a match has answers of its own, which the same words elsewhere would hide."""
+    return other.kind == "question" and other.item_id != shown.item_id and _origin(other) not in _names(shown)
 
 
 def _sameness(shown: Record, other: Record) -> Likeness | None:

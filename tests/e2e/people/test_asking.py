@@ -69,6 +69,63 @@ def test_an_empty_search_becomes_a_question_that_names_only_who_may_know(three: 
         assert carla.pkn("show", question)["passing"]["allowed"]
 
 
+def test_a_search_with_results_offers_the_question_and_passing_on_can_be_allowed_later(three) -> None:
+    anna, carla, _ = three
+    note = anna.publish("# Holiday\n\nI saw a lathe in a museum.", "--to", "private")
+    assert [*offers(anna, "lathe")] == ["to ask your friends"]
+    question = anna.pkn("ask", "Who has a lathe?")["id"]
+    settle()
+    assert not carla.pkn("show", question)["passing"]["allowed"]
+    assert carla.run("edit", question, "--onward").returncode != 0
+    assert anna.run("edit", note, "--onward").returncode != 0
+    anna.pkn("edit", question, "--onward")
+    anna.pkn("edit", question, "--append", "A small one will do.")
+    settle()
+    assert carla.pkn("share", question, "--to", "works", "--onward")["kind"] == "question"
+
+
+def test_a_solved_question_comes_first_and_is_named_to_the_next_asker(three) -> None:
+    _, carla, chris = three
+    words = "How do I reset the label printer?"
+    solved = carla.pkn("ask", words, "--to", "works")["id"]
+    settle()
+    answer = chris.pkn("answer", solved, "Hold the feed button.")["id"]
+    assert "solved" not in chris.run("ask", words, "--to", "works").stderr
+    settle()
+    carla.pkn("comment", answer, "--solved")
+    settle()
+    told = chris.run("ask", "Who can reset our label printer?", "--to", "works").stderr
+    assert f'a similar question is solved: "{words}"' in told
+    assert "solved" not in chris.run("ask", "Who can label the cables?", "--to", "works").stderr
+    hits = chris.query("reset label printer")
+    assert hits[0]["item"] == solved
+    assert [hit["title"] for hit in hits].count(words) == 2
+
+
+@pytest.mark.needs("chromium")
+def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None:
+    anna, carla, _ = three
+    carla.publish("# Insulation tests\n\nUse a megohmmeter [1][[Meters]].", "--to", "private")
+    carla.publish("# Our insulation\n\nThe megohmmeter is in the shed.", "--to", "works")
+    carla.publish("# Holiday\n\nThe coast.", "--to", "private")
+    question = anna.pkn("ask", "Why does my kettle trip the fuse?")["id"]
+    settle()
+    page = (visit := Visit(chromium, carla)).page
+    expect(page.locator("main")).to_contain_text("Anna and Chris can see your words")
+    page.goto(urljoin(page.url, f"/items/{question}"))
+    page.get_by_text("Answer with one of your notes").click()
+    notes = page.locator("#note-finder li a > span")
+    expect(notes).to_have_text(["Holiday", "Insulation tests"])
+    page.keyboard.type("insulation megohm")
+    expect(notes).to_have_text(["Insulation tests"])
+    notes.click()
+    page.get_by_role("button", name="Send to Anna").click()
+    page.wait_for_url(f"**/items/{question}*")
+    settle()
+    assert "Insulation tests" in anna.titles("megohmmeter", "--local")
+    visit.close()
+
+
 def test_colleagues_hear_of_what_is_addressed_to_them(three: list[InsideNode]) -> None:
     _, carla, chris = three
     question = carla.pkn("ask", "Who has the key?", "--to", "Chris")["id"]
@@ -90,19 +147,27 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
     anna, carla, chris = three
     carla.pkn("config", "set", "default_audience", "public")
     page = (visit := Visit(chromium, carla)).page
-    for words, link, button, reader in (
-        ("lathe", "my friends", "Anna", anna),
-        ("kiln", "works", "works", chris),
-    ):
+    carla.publish("# Holiday\n\nI saw a lathe in a museum.", "--to", "private")
+    for words, audience, reader in (("lathe", "my friends", anna), ("kiln", "works", chris)):
         page.goto(urljoin(page.url, f"/search?q={words}"))
-        page.get_by_role("link", name=f"Ask {link}").click()
-        expect(page.get_by_label("a colleague or a team")).to_be_checked()
-        page.get_by_role("button", name=f"Publish for {button}").click()
+        # Enter must not choose one of two audiences.
+        page.get_by_label("Your question").press("Enter")
+        page.get_by_label("Your question").fill(f"Who has a {words}?")
+        page.get_by_role("button", name=f"Ask {audience}").click()
         page.wait_for_url("**/items/*")
-        assert news(reader) == {("question", words)}
+        assert news(reader) == {("question", f"Who has a {words}?")}
+        assert reader.pkn("show", page.url.rpartition("/")[2])["passing"]["to_teams"]
 
-    page.goto(urljoin(page.url, "/search?q=salary"))
-    page.get_by_role("link", name="Ask works").click()
+    page.goto(urljoin(page.url, "/search?q=drill"))
+    page.get_by_label("a colleague or a team").uncheck()
+    page.get_by_role("button", name="Ask works").click()
+    page.get_by_role("button", name="Let them pass it on").click()
+    expect(page.get_by_text("Its readers may pass it on")).to_be_visible()
+
+    page.goto(urljoin(page.url, "/search?q=salary&team=works"))
+    page.get_by_role("button", name="Add details").click()
+    expect(page.get_by_role("button", name="Publish for works")).to_be_visible()
+    expect(page.get_by_label("a colleague or a team")).to_be_checked()
     page.get_by_label("a colleague or a team").uncheck()
     with page.expect_response(lambda reply: "/drafts" in reply.url and reply.request.method == "POST"):
         page.locator("#title").fill("Is my salary fair?")

@@ -304,8 +304,7 @@ def test_the_whole_story_in_three_browsers(three, chromium):
         page.get_by_role(role, name=name).first.click()
 
     anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
-    press(anna, "Ask my friends", "link")
-    press(anna, "Publish for")
+    press(anna, "Ask my friends")
     expect(carla.get_by_text("Bea may know, and wrote Office kitchen").first).to_be_visible()
     press(carla, "Pass it on", "link")
     press(carla, "Pass it on to Bea")
@@ -337,7 +336,7 @@ def test_the_whole_story_in_three_browsers(three, chromium):
     settle()
     press(bea, "Accept…")
     press(bea, "Accept and connect")
-    expect(bea.get_by_text("now share the team")).to_be_visible()
+    expect(bea.get_by_text("are now connected")).to_be_visible()
     expect(anna.locator(".said", has_text="Accepted")).to_be_visible()
     assert not [
         word for word in (*BEHIND, b"thermostat") if three[0].files_with(word) or three[1].files_with(word)
@@ -426,7 +425,7 @@ def test_a_third_reader_is_not_offered_anothers_introduction(three, tmp_path):
         offer = said(bea, referral, "connect")
         assert offer["introduces"] and not said(chris, referral, "connect")["reply_readers"]
         assert "for another person" in chris.run("comment", offer["id"], "--introduce", "--yes").stderr
-        assert "now share the team" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
+        assert "are now connected" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
 
 
 @pytest.mark.slow
@@ -437,7 +436,7 @@ def test_an_offer_outlasts_the_answer_that_it_replies_to(three):
     do(anna, "comment", said(anna, question, "Try this")["id"], "--introduce", "--yes")
     do(bea, "retract", answer, "--yes")
     offer = said(bea, referral, "connect")
-    assert "now share the team" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
+    assert "are now connected" in bea.run("comment", offer["id"], "--introduce", "--yes").stderr
 
 
 @pytest.mark.slow

@@ -258,6 +258,7 @@ def _finding(router: Router, to: Services) -> None:
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
     bind(query.QUERY, to.finding.queries.query)
     router.bind_any(discovering.WHO, to.finding.discovering.who, whole=False)
+    router.bind_any(discovering.SOLVED_LIKE, to.finding.discovering.solved_like, whole=False)
     bind(discovering.RELATED, lambda ref, asked: to.finding.discovering.related(ref, limit=asked.limit))
     bind(
         news.NEWS,

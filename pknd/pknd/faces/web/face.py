@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hmac
 import re
-from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
@@ -23,6 +23,7 @@ from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.records.ids import did_key
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.news_words import entry
@@ -92,9 +93,14 @@ def digest(shown: object) -> str:
 class Near:
     """The people whom this machine knows, for the names in the margin."""
 
-    def __init__(self, people: Iterable[Person], circle: str | None = None) -> None:
-        """`circle` has the text that is shown. All who wrote there were members at the time."""
+    def __init__(self, people: Iterable[Person], pairs: Collection[str], circle: str | None = None) -> None:
+        """`circle` has the text that is shown. All who wrote there were members at the time.
+
+        `pairs` names the teams of two.
+        """
         self.people = tuple(people)
+        self.connections = [person for person in self.people if any(team in pairs for team in person.circles)]
+        self._notes_of_pairs = {f"in {team}" for team in pairs}
         self._circle = circle
         self._by_id = {person.id: person for person in self.people}
         self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
@@ -114,6 +120,16 @@ class Near:
         through = None if known is None else self._by_id.get(known)
         return None if through is None else self.called(through)
 
+    def placed(self, person: Person, via: str | None) -> Speaker:
+        return self._without_pair(speaker_of(person, via))
+
+    def _without_pair(self, by: Speaker) -> Speaker:
+        return replace(by, note="connected") if by.note in self._notes_of_pairs else by
+
+    def connection_called(self, name: str | None) -> Person | None:
+        """Find the connection with this name. A go-between tells no more than a name."""
+        return next((person for person in self.connections if name and name == person.name), None)
+
     def speaker(self, item: ItemSummary) -> Speaker:
         """The author of an item."""
         if item.feed:
@@ -130,6 +146,7 @@ class Near:
             met_in=() if person is None else person.met_in,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
+        by = self._without_pair(by)
         if item.through and item.trust is Trust.NONE and by.far > 1:
             return replace(by, note=f"through {item.through}")
         return former_member(by, item.audience) if item.author_left and item.trust is Trust.NONE else by
@@ -152,7 +169,7 @@ class Near:
         person = self._by_id.get(author)
         if person is None:
             return speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
-        by = speaker_of(person, self.via(author))
+        by = self.placed(person, self.via(author))
         return former_member(by, self._circle) if self._circle and _is_stranger(person) else by
 
     def member(self, one: CircleMember) -> str:
@@ -259,6 +276,7 @@ class Face:
             "left_teams": self.left_teams,
             "may_remark": lambda item: not item.moved_to and item.audience not in self.left_teams(),
             "team_names": self.team_names,
+            "pairs": self.pairs,
             "only_in_teams": self.only_in_teams,
             "old_trust": services.status.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -284,7 +302,7 @@ class Face:
     def only_in_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
         view = self.social.people.view
-        return bool(view.circles) and not view.trusted
+        return bool(view.circles.keys() - view.pairs.keys()) and not view.trusted
 
     def only_team(self) -> str | None:
         """Name the team of a user with one team and no friends. Its home is the user's home too."""
@@ -295,14 +313,25 @@ class Face:
         """List the user's teams, without their restricted sections."""
         return [one.name for one in self.library.collections.teams()]
 
+    def pairs(self) -> dict[str, str | None]:
+        """Map the name of each team of two to the other person's id, once that person has joined."""
+        view = self.social.people.view
+        return {audience_label(view, team): other and did_key(other) for team, other in view.pairs.items()}
+
+    def is_contact(self, person: str) -> bool:
+        """Tell whether an id is that of a friend, a colleague or a connection."""
+        steps = self.social.people.view.steps
+        return person.startswith("did:") and any(did_key(key) == person for key in steps if steps[key] == 1)
+
     async def near(self) -> Near:
         """The people known here, with the number of their items."""
-        return Near((await self.social.people.people()).people)
+        return Near((await self.social.people.people()).people, self.pairs())
 
     async def speakers(self, *, within_ms: int = 0) -> Near:
         """The same without these numbers, as they are now or were a moment ago."""
         if self._near is None or self.now() - self._near[0] > within_ms:
-            self._near = self.now(), Near((await self.social.people.people(counted=False)).people)
+            people = (await self.social.people.people(counted=False)).people
+            self._near = self.now(), Near(people, self.pairs())
         return self._near[1]
 
     async def speakers_of(self, item: ItemDetail) -> Near:
@@ -311,7 +340,7 @@ class Face:
         is_in_circle = item.audience not in AUDIENCES and any(
             item.audience == one.name for one in await self.circles()
         )
-        return Near(near.people, item.audience) if is_in_circle else near
+        return Near(near.people, self.pairs(), item.audience) if is_in_circle else near
 
     async def circles(self, *, counted: bool = False) -> list[Circle]:
         """List the circles that the user is in. Counting their items reads an index of all."""

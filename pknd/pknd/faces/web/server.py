@@ -24,7 +24,6 @@ from pknd.faces.web.imports import importing, sources
 from pknd.faces.web.imports.uploads import keep_uploads
 from pknd.faces.web.news import feeds, home, inbox, notifications, watching
 from pknd.faces.web.pages import (
-    enclosures,
     linked_texts,
     reading,
     remarks,
@@ -37,7 +36,8 @@ from pknd.faces.web.pages import (
     versions,
 )
 from pknd.faces.web.phone import settings as phone_settings
-from pknd.faces.web.search import asking, searching
+from pknd.faces.web.questions import asking, enclosures
+from pknd.faces.web.search import searching, typing_help
 from pknd.faces.web.sent_forms import SentForms
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
@@ -90,6 +90,7 @@ def all_routes() -> list[web.RouteDef]:
         inbox,
         notifications,
         asking,
+        typing_help,
         searching,
         reading,
         linked_texts,

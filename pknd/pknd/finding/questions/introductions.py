@@ -32,7 +32,7 @@ from pknd.social.wiring import SocialWing
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.settings import OFFERED_TEAM, TEAM_OF_TWO
+from pknd.storage.store.settings import OFFERED_TEAM
 from pknd.storage.store.social.invitations import note_team_of_two, saved_invitations
 from pknd.storage.store.social.teams import known_circle
 
@@ -94,11 +94,6 @@ class Introductions:
         finally:
             await self._end_unused()
 
-    async def team_names(self) -> set[str]:
-        """Name the teams that introductions have made."""
-        teams, view = await self._env.store.read(TEAM_OF_TWO.members), self._social.people.view
-        return {audience_label(view, team) for team in teams if team in view.circles}
-
     async def _offer(self, ref: str, to: Addressee, words: str) -> Remark:
         view, store = self._social.people.view, self._env.store
         me = own_name(view, view.me)
@@ -126,7 +121,7 @@ class Introductions:
         enclosed = Enclosed(await self._enclosures.sign(text, {}, to.person), introduces=True)
         await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
         written = await self._answers.write(ref, to, words, enclosed)
-        notice = f'{to.name} can join your team "{name}" for seven days, unless you delete this comment'
+        notice = f"{to.name} can accept for seven days, unless you delete this comment"
         return replace(written, warnings=(*written.warnings, notice))
 
     async def _accept(
@@ -150,7 +145,7 @@ class Introductions:
         if joining.circle is None:
             notice = f"{name}'s computer was not reached yet; pkn keeps trying until the offer expires"
         else:
-            notice = f'you and {name} now share the team "{joining.circle.name}"'
+            notice = f"you and {name} are now connected, and can ask and write to each other"
         return replace(written, warnings=(*written.warnings, notice))
 
     async def run(self) -> None:

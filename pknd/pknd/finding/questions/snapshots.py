@@ -60,7 +60,7 @@ def _section(text: str, words: str) -> str:
     """Cut out the section that has the words in its heading, or else in its text."""
     wanted, found = _folded(words), list(_HEADING.finditer(without_code(text)))
     levels = {head.start(): len(head[1]) if head[1] else 1 + head[2].startswith("-") for head in found}
-    names = {head.start(): _folded(text[slice(*head.span())].strip("#=- \n")) for head in found}
+    names = {head.start(): _folded(_heading_words(text[slice(*head.span())])) for head in found}
     named = [at for at in names if names[at] == wanted] or [at for at in names if wanted in names[at]]
     spans = [
         (at, next((end for end in levels if end > at and levels[end] <= levels[at]), len(text)))
@@ -78,6 +78,12 @@ def _section(text: str, words: str) -> str:
     definitions = (text[at:end].strip() for at, end, kind in stretches_of(text) if kind is Kind.DEFINITION)
     used = (line for line in definitions if line not in part and line.partition("]")[0] + "]" in part)
     return "\n\n".join((part, *used))
+
+
+def _heading_words(heading: str) -> str:
+    """Take the marks off a heading. A sign that ends a word, as in "C#", is none."""
+    words = heading.partition("\n")[0].split()
+    return " ".join(word for word in words if word.strip("#"))
 
 
 def local_links(text: str) -> list[LocalLink]:
@@ -117,7 +123,12 @@ def relinked(text: str, pictures: Mapping[str, str]) -> str:
             )
             if opening < link.at:
                 edits.append((opening - text.endswith("!", 0, opening), opening + 1, ""))
-    return _spliced(text, edits)
+    # After a bracket, "(link left out)" would read as the address of a new link.
+    spaced = [
+        (begin, end, f" {new}" if new.startswith("(") and text.endswith("]", 0, begin) else new)
+        for begin, end, new in edits
+    ]
+    return _spliced(text, spaced)
 
 
 def without_names(text: str, names: Iterable[str]) -> str:

@@ -7,11 +7,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
+from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedRequest, WhoRequest
 from pkn_protocol.control.query import QueryRequest, Suggestion
+from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId, Cid, did_key
+from pkn_protocol.records.ids import AuthorId, Cid, did_key, parse_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.believed import analysed_as
@@ -19,7 +20,7 @@ from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
-from pknd.finding.search.matching.answering import answering_notes, shows_knowledge
+from pknd.finding.search.matching.answering import answering_notes, shows_knowledge, solved_like
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, Matchers
 from pknd.finding.search.matching.query_filters import interpret_request
@@ -111,6 +112,29 @@ class Discovering:
             return Experts(request.query, people, corrected if ranked else (), problem)
 
         return await self._env.store.read(work)
+
+    async def solved_like(self, request: SolvedRequest) -> Related:
+        """Find the solved questions that are like a new one."""
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> Related:
+            found = solved_like(db, request.question, self._config.config.lang, self._env.now(), view)
+            return Related(tuple(summary_of(db, held, view, holders) for held in found))
+
+        return await self._env.store.read(work)
+
+    async def sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
+        """Keep the items whose text the user could send as an answer."""
+        me = self._people.view.me
+
+        def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
+            held = get(db, parse_cid(item.id))
+            is_picture = (item.media_type or "").startswith("image/")
+            if held is None or is_picture or not shows_knowledge(held.record):
+                return False
+            return is_own_work(db, held.record.item_id, me)
+
+        return await self._env.store.read(lambda db: [item for item in items if is_sendable(db, item)])
 
     async def related(self, ref: str, *, limit: int) -> Related:
         """Find items similar to the item `ref`, by its most distinctive words and its meaning.

@@ -15,6 +15,7 @@ from pkn_protocol.search.query import Term, excluded_parts, parse_query, sent_pa
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.base.services import QueryUpdate
+from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import told_statistics
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, Matchers
 from pknd.finding.search.matching.query_filters import interpret_request
@@ -191,6 +192,7 @@ class Queries:
             found.text_of, found.variants = text_of, variants
             found.question, found.meaning_problem = question, problem
             found.arriving = arriving or has_unread(db)
+            found.solved = {hit.held.record.item_id for hit in local.hits if is_solved(db, hit.held, view)}
             for hit in local.hits:
                 found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
             if not alone:

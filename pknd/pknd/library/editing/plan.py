@@ -12,6 +12,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.referrals import referral_in
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -129,6 +130,10 @@ def _check(
         check_not_late(state, named.record)
     if request.kind not in (None, state.kind) and not governs(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
+    if request.onward and (state.kind != ItemKind.QUESTION or state.owner != view.me):
+        raise DomainError(ErrorCode.CONFLICT, "only the person who asks can allow passing a question on")
+    if request.onward and referral_in(named.record):
+        raise DomainError(ErrorCode.CONFLICT, "a question that you passed on cannot go further")
     if request == EditRequest(restore=True) and not state.is_trashed:
         now = [_said(one) for one in held_versions(db, state.readable)]
         if now == [_said(named)]:

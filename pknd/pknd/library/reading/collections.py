@@ -108,9 +108,12 @@ class Collections:
         return sorted((audience_label(view, one) for one in view.circles), key=name_order)
 
     def teams(self) -> list[TeamTree]:
-        """List the user's circles with their sections, without reading the database."""
+        """List the user's circles with their sections, without reading the database.
+
+        A team of two stands for a person, and is left out.
+        """
         view = self._publisher.people
-        names = {one: audience_label(view, one) for one in view.circles}
+        names = {one: audience_label(view, one) for one in view.circles if one not in view.pairs}
         read_only = frozenset(name for one, name in names.items() if only_reads(view, one))
         found = [
             TeamTree(

@@ -199,6 +199,15 @@ def audience_label(view: PeopleView, audience: str) -> str:
     )
 
 
+def person_label(view: PeopleView, person: AuthorId) -> str:
+    """Return a person's name if it names them alone as an audience, and otherwise their key."""
+    name = view.name(person)[0]
+    try:
+        return name if find_audience(view, name) == circle_of_one(person) else did_key(person)
+    except DomainError:
+        return did_key(person)
+
+
 def circle_label(view: PeopleView, circle: AnyCircle) -> str:
     """Return a circle's name, or `OWNER/NAME` if the name alone is ambiguous."""
     meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)

@@ -21,7 +21,7 @@ from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.settings import ASKS_TEAM
+from pknd.storage.store.settings import ASKS_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles, noted_people
 from pknd.storage.store.social.circles import choices_of_circles
@@ -75,6 +75,8 @@ class PeopleView:
     """For each person who was in some of these with the user, their names."""
     asked_teams: Mapping[str, bool] = field(default_factory=dict)
     """Whether the user's queries go to a team. A team is absent until the user has decided."""
+    introduced: frozenset[str] = frozenset()
+    """The teams that introductions have made."""
     claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
     """The source of `names` and `vouches`, which the next view uses again."""
     max_disk: int | None = None
@@ -191,6 +193,25 @@ class PeopleView:
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.former))
 
     @cached_property
+    def pairs(self) -> Mapping[str, AuthorId | None]:
+        """Map each team that stands for a connection to the other person; None until that person joins.
+
+        With a third member or a section, or after the other has left, it is an ordinary team.
+        """
+        pairs = {}
+        for team in self.introduced & self.circles.keys():
+            others = self.circles[team].people - {self.me}
+            is_offer = not others and not self.circles[team].former
+            if (is_offer or len(others) == 1) and not self.sections_of(team):
+                pairs[team] = next(iter(others), None)
+        return pairs
+
+    @cached_property
+    def connected(self) -> frozenset[AuthorId]:
+        """The people with whom the user shares a team of two."""
+        return frozenset(filter(None, self.pairs.values())) - self.blocked
+
+    @cached_property
     def companions(self) -> frozenset[AuthorId]:
         """The people who share a circle with the user but are outside the user's trust network."""
         people = {person for circle in self.circles for person in self.members(circle)}
@@ -274,6 +295,7 @@ def read_view(
         due=due,
         left=left,
         asked_teams=ASKS_TEAM.members(db),
+        introduced=frozenset(TEAM_OF_TWO.members(db)),
         met_in=_met_in(db, me, left.values()),
         picked=frozenset[AuthorId]().union(
             *(picked_since(one, me, now - _TELLING_MS) for one in mine.values())

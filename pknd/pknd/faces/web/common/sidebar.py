@@ -16,7 +16,7 @@ from markupsafe import Markup
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.shelf import Shelved
-from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
@@ -189,7 +189,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
 
 async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item: Row | None) -> str:
     face, opened = request.app[FACE], _open_in(request)
-    teams = face.library.collections.teams()
+    teams, view = face.library.collections.teams(), face.social.people.view
     levels = {} if tree is None else {(tree.root, one.path): one for one in tree.levels}
     first = [(Root(one.name), TOP) for one in teams[:1]]
     branch = list(levels) or (first if opened.branch is None else opened.branch)
@@ -221,6 +221,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
         trees=Trees(levels, tree, item),
         teams=teams,
         team=next((one for one in (*wanted, *names) if one in names), None),
+        connections=sorted((view.name(person)[0], did_key(person)) for person in view.connected),
         favourites=favourites,
         online=_online(face),
         copies=copies,

@@ -17,12 +17,12 @@ async def usual_readers(request: web.Request, asked: str = "") -> str:
     names = {name: name not in one.read_only for one in teams for name in (one.name, *one.sections)}
     default = await face.social.settings.setting("default_audience")
     is_chosen = default.source is not SettingSource.DEFAULT
-    pairs = await face.finding.introductions.team_names()
-    teams = [team for team in teams if team.name not in pairs]
+    pairs = face.pairs()
+    names |= dict.fromkeys(pairs, True)
     opened = request.app[OPEN].get(request[COOKIE])
     shown = opened.branch[0][0] if opened is not None and opened.branch else None
     # An address may come from anywhere, so it cannot make a text public.
-    if asked == PRIVATE or asked in names:
+    if asked == PRIVATE or asked in names or face.is_contact(asked):
         wanted = asked
     elif not teams or (is_chosen and default.value not in names):
         wanted = default.value

@@ -180,7 +180,7 @@ async def _folders(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
     told |= await _audiences(request)
     # Its plan is shown first, so a folder may start from the only team also where a text would not.
-    if len(circles := set(await _circles(face)) - await face.finding.introductions.team_names()) == 1:
+    if len(circles := set(await _circles(face)) - face.pairs().keys()) == 1:
         told["preselected"] = circles.pop()
     return face.render(
         request, "folders.html", folders=(await face.transfer.folders.listed()).folders, **told

@@ -11,6 +11,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.news import News, NewsReason
+from pkn_protocol.control.query import Scope
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.status import NEWER_RELEASE
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -56,15 +57,22 @@ async def own_home(request: web.Request) -> web.StreamResponse:
         questions=[(question, await _passing(face, question)) for question in questions],
         digest=_digest(news, questions, undelivered),
         undelivered=undelivered,
-        circles=await face.circles(counted=True),
+        circles=[team for team in await face.circles(counted=True) if team.name not in face.pairs()],
         viewed=await services.library.shelf.viewed(_LATELY),
         mine=mine.items,
         notes=sum(one.items for one in near.people),
         **await warnings_of(request),
         strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
         colleagues_online=any(one.online and one.circles for one in near.people),
-        within_reach=[near.called(one) for one in near.people if one.online and one.distance],
+        within_reach=_searched_people(face),
     )
+
+
+def _searched_people(face: Face) -> list[str]:
+    """Name all who may get the words of a search now."""
+    view, peers = face.social.people.view, face.finding.queries.recipients(Scope.HORIZON, None).peers
+    people = {connection.peer.author for connection in peers.values()} - {view.me}
+    return sorted(map(view.called, people))
 
 
 async def needs_own_home(face: Face) -> bool:

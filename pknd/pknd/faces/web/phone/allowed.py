@@ -32,6 +32,7 @@ _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),
+    *("/questions", "/items/{item}/onward"),
     *("/preview", "/folder/restore", "/news/seen", "/entries", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),

@@ -34,6 +34,7 @@ from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import telling_tags
 from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
+from pknd.faces.web.search.typing_help import ends_unfinished
 from pknd.finding.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
@@ -47,11 +48,6 @@ _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
 _MOST_SHARES, _MOST_TAGS = 8, 2_000
 _LISTED = 30
-_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{3,}$")
-"""A plain word at the very end: no filter, no word to leave out, no end of a phrase.
-
-Two letters begin too many words to say anything.
-"""
 _DAY_MS = 24 * 3600 * 1000
 
 
@@ -305,7 +301,7 @@ async def _forget(request: web.Request) -> web.StreamResponse:
 
 async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:
     """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
-    if ask.as_typed or not _UNFINISHED.search(typed):
+    if ask.as_typed or not ends_unfinished(typed):
         return await _answer(face, ask)
     begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL, words_only=True)
     if is_live:
@@ -401,4 +397,5 @@ async def _tags(request: web.Request) -> web.StreamResponse:
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     experts = await face.finding.discovering.who(WhoRequest(request.query.get("q", "")))
-    return face.render(request, "who.html", experts=experts, near=await face.speakers())
+    askable = face.finding.queries.recipients(Scope.LOCAL, None).askable()
+    return face.render(request, "who.html", experts=experts, askable=askable, near=await face.speakers())

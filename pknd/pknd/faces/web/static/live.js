@@ -43,8 +43,8 @@ onView((signal) => {
     if (!show) return;
     list.innerHTML = rows;
     status.textContent = list.children.length
-      ? `${list.children.length} on this computer. Press Enter to ask the others too.`
-      : "Nothing on this computer. Press Enter to ask the others.";
+      ? `${list.children.length} on this computer. Press Enter to search other computers too.`
+      : "Nothing on this computer. Press Enter to search other computers, or to ask people.";
     if (rows === null) status.textContent = "pkn sends no results just now.";
     if (wantsFirst && field === document.activeElement) list.querySelector("h2 a")?.focus();
   };

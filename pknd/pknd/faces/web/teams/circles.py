@@ -52,7 +52,7 @@ async def _all(request: web.Request) -> web.StreamResponse:
     return face.render(
         request,
         "circles.html",
-        circles=found.circles,
+        circles=[circle for circle in found.circles if circle.name not in face.pairs()],
         joins=[one for one in (await face.network.joins.joins()).joins if one.kind == "circle"],
         near=near,
         others=_candidates(near),
@@ -72,6 +72,8 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
     if not name and (answer := await _if_out(request)) is not None:
         return answer
     circle = await face.social.circles.circle(name or request.query.get("name", ""), copies=False)
+    if other := face.pairs().get(circle.name):
+        return go_to(f"/people/{other}")
     near = await face.speakers()
     context = await _shared_context(face, said, circle, near)
     if not circle.joined:

@@ -12,7 +12,7 @@ from pkn_protocol.control.invitations import InvitationState
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.words import Speaker, speaker_of
+from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
@@ -73,9 +73,14 @@ async def _one(request: web.Request) -> web.StreamResponse:
     )
     recent = await recent_lines(face, TreeRequest(author=person.id), limit=_RECENT)
     vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
+    pair = next((team for team, other in face.pairs().items() if other == person.id), None)
+    shared = ListFilter(audience=pair, limit=_NEWEST, attachments=False)
     return face.render(
         request,
         "person.html",
+        pair=pair,
+        shared=(await face.library.items.listed(shared)).items if pair else (),
+        is_contact=face.is_contact(person.id),
         person=person,
         by=_placed(near, person),
         called=near.called(person),
@@ -145,14 +150,15 @@ async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
 async def _in_teams(face: Face, person: Person) -> list[ItemSummary]:
     """List a colleague's latest pages in the user's teams."""
     found: list[ItemSummary] = []
-    for team in face.library.collections.circle_names() if person.circles or person.former_circles else ():
+    teams = set(face.library.collections.circle_names()) - face.pairs().keys()
+    for team in teams if person.circles or person.former_circles else ():
         wanted = ListFilter(author=person.id, audience=team, limit=_NEWEST, attachments=False)
         found += (await face.library.items.listed(wanted)).items
     return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 
 def _placed(near: Near, person: Person) -> Speaker:
-    return speaker_of(person, near.via(person.id) if person.distance not in (None, 0, 1) else None)
+    return near.placed(person, near.via(person.id) if person.distance not in (None, 0, 1) else None)
 
 
 async def _subjects(face: Face, person: Person) -> list[str]:

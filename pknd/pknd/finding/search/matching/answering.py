@@ -8,6 +8,7 @@ from itertools import islice
 
 import numpy as np
 
+from pkn_protocol.control.verdicts import SOLVED
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.model import Item, Record
@@ -17,12 +18,15 @@ from pkn_protocol.search.query import BadQuery, parse_query, with_straight_quote
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.local import LocalHit, admitted
+from pknd.library.remarks.verdicts import verdicts_on
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
 _MOST_MATCHES = 1_000
 """Matches examined for one question. A note further down shares only common words with it."""
+_MAX_SOLVED = 3
 _OPERATORS = str.maketrans('"*-', "   ")
 
 
@@ -51,7 +55,24 @@ def answering_notes(
     return list(near_best(scored))
 
 
-def _covering(db: sqlite3.Connection, title: str, lang: str, wanted: Filter) -> Iterator[tuple[Held, float]]:
+def is_solved(db: sqlite3.Connection, held: Held, view: PeopleView) -> bool:
+    """Tell whether an item is a solved question. A stranger's does not count, since he could mark any."""
+    record = held.record
+    is_known = record.author in view.neighbours or record.audience in view.circles
+    if record.kind != "question" or not is_known:
+        return False
+    return any(verdict.mark == SOLVED for verdict in verdicts_on(db, held, view))
+
+
+def solved_like(db: sqlite3.Connection, title: str, lang: str, now: int, view: PeopleView) -> list[Held]:
+    """List the solved questions that have most of the words of the question `title`, the best first."""
+    found = _covering(db, title, lang, Filter(now=now, once=True), in_questions=True)
+    return list(islice((held for held, _ in found if is_solved(db, held, view)), _MAX_SOLVED))
+
+
+def _covering(
+    db: sqlite3.Connection, title: str, lang: str, wanted: Filter, *, in_questions: bool = False
+) -> Iterator[tuple[Held, float]]:
     index = IndexReader(db)
     try:
         # The language of a short question is often guessed wrongly.
@@ -66,6 +87,8 @@ def _covering(db: sqlite3.Connection, title: str, lang: str, wanted: Filter) -> 
     ]
     totals = index.totals()
     statistics = Statistics(totals.documents - len(questions), totals.mean_length, tuple(map(len, having)))
+    if in_questions:
+        having = [np.intersect1d(index.documents(term.stems), questions) for term in query.terms]
     covering = covering_notes(statistics.weights(), having)
     matches = islice(Matches(db, query, statistics, index), _MOST_MATCHES) if covering else ()
     for doc, score in islice((match for match in matches if match[0] in covering), len(covering)):

@@ -15,7 +15,7 @@ from pknd.finding.search.peers.waiting import Round
 from pknd.finding.search.presenting.results import Findings
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
-from pknd.social.trust.audiences import circle_label, find_audience
+from pknd.social.trust.audiences import circle_label, find_audience, person_label
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
@@ -105,12 +105,18 @@ class Recipients:
         """Name the audiences to offer a question to. A search within one audience stays there."""
         view = self._view
         teams = [team.id for team in view.circles.values() if not followed_team(team)]
-        return tuple(
-            circle_label(view, team) if team else audience
-            for audience in ((TRUSTED, *teams) if self._readers is None else (self._audience,))
-            if (team := view.circles.get(audience)) or audience == TRUSTED
-            if view.readers(audience) and view.me not in readers_of(team)
-        )
+        audiences = (TRUSTED, *teams) if self._readers is None else (self._audience,)
+        groups, people = [], set()
+        for audience in filter(view.readers, audiences):
+            team = view.circles.get(audience)
+            if audience in view.pairs:
+                # A later member would read the team's past.
+                people |= view.readers(audience) & view.connected
+            elif audience == TRUSTED:
+                groups.append(TRUSTED)
+            elif team and view.me not in readers_of(team):
+                groups.append(circle_label(view, team))
+        return (*groups, *sorted(person_label(view, person) for person in people))
 
     def _teams(self, *, switch: bool | None) -> tuple[str, ...]:
         view = self._view

@@ -6,7 +6,7 @@ import asyncio
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from heapq import nsmallest
 from itertools import starmap
 from typing import TYPE_CHECKING, Any
@@ -25,7 +25,7 @@ from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import PASSER_BY, Rank
+from pkn_protocol.search.rank import PASSER_BY, SOLVED, Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
@@ -77,6 +77,8 @@ class Findings:
     by_parts: Collection[int] = ()
     """Documents that have a word of the query only within a compound."""
     comments: CommentsFound = field(default_factory=dict)
+    solved: Collection[Cid] = ()
+    """The matching questions that are solved, by item."""
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
     passages: dict[Cid, Passage | None] = field(default_factory=dict)
@@ -95,6 +97,8 @@ class Findings:
     """Cached result of `groups`, cleared when a hit is added or its rank changes."""
 
     def enter(self, held: Held, ranked: Rank, passage: Passage | None, *, confirmed: bool) -> None:
+        if held.record.item_id in self.solved:
+            ranked = replace(ranked, solved=SOLVED)
         if self.ranks.get(held.record.id) != ranked:
             self._groups = None
         self.held[held.record.id] = held

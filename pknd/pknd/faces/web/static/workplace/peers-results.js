@@ -13,5 +13,5 @@ onView(async (signal) => {
   // The filters stay as they are, since the user may be choosing one.
   const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
   if (old && fresh) patch(old, fresh);
-  else link.textContent = "pkn gave no answer. Ask the others again.";
+  else link.textContent = "pkn gave no answer. Search the other computers again.";
 });

@@ -16,6 +16,11 @@ _TEXTS, _PEOPLE, _WORDS = 4, 3, 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
 """A question's signs are no operators of a query."""
 _MENTION = re.compile(r"@\S+")
+_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{3,}$")
+"""A plain word at the very end: no filter, no word to leave out, no end of a phrase.
+
+Two letters begin too many words to say anything.
+"""
 
 
 def routes() -> list[web.RouteDef]:
@@ -24,6 +29,16 @@ def routes() -> list[web.RouteDef]:
         web.post("/complete/mentions", _mentions),
         web.get("/complete/question", _question),
     ]
+
+
+def plain_words(typed: str) -> str:
+    """Make a query without operators from a typed sentence. It is empty if that has no letter or digit."""
+    words = " ".join(_WORD.findall(_MENTION.sub("", typed.lower()))[:_WORDS])
+    return words if any(map(str.isalnum, words)) else ""
+
+
+def ends_unfinished(typed: str) -> bool:
+    return _UNFINISHED.search(typed) is not None
 
 
 async def _people(request: web.Request) -> web.StreamResponse:
@@ -43,8 +58,7 @@ async def _mentions(request: web.Request) -> web.StreamResponse:
 
 async def _question(request: web.Request) -> web.StreamResponse:
     face, services = request.app[FACE], request.app[FACE].services
-    words = " ".join(_WORD.findall(_MENTION.sub("", request.query.get("q", "").lower()))[:_WORDS])
-    if not any(map(str.isalnum, words)):
+    if not (words := plain_words(request.query.get("q", ""))):
         return web.Response(content_type="text/html")
     result = await final_result(
         services.finding.queries.query(

@@ -1,18 +1,27 @@
-"""The preview of an answer with a note, and the question before an introduction."""
+"""The choice and the preview of an answer with a note, and the question before an introduction."""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 
 from aiohttp import web
 
 from pkn_protocol.control.enclosures import EncloseRequest, IntroduceRequest, PreviewRequest
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.control.references import ITEM_LINK, without_address
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.preview import preview_of
-from pknd.faces.web.face import FACE, field
+from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.search.typing_help import ends_unfinished, plain_words
+from pknd.finding.search.second_try import final_result
 from pknd.library.publishing.uploads import with_ids
 from pknd.social.trust.own_circles import PRIVATE
+
+_CANDIDATES, _OFFERED = 100, 6
+"""Many matches may be a team's pages, which cannot be sent."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -24,7 +33,27 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _show_note(request: web.Request) -> web.StreamResponse:
-    return await _preview(request, PreviewRequest(request.query.get("note", "").strip()))
+    """Preview the chosen note, or list the user's notes that have some words."""
+    face, words = request.app[FACE], request.query.get("q", "").strip()
+    if note := request.query.get("note", "").strip():
+        return await _preview(request, PreviewRequest(note))
+    template = "questions/notes.html" if "part" in request.query else "questions/choose_note.html"
+    notes = await _own_notes(face, words)
+    return face.render(request, template, question=request.match_info["item"], words=words, notes=notes)
+
+
+async def _own_notes(face: Face, typed: str) -> list[ItemSummary]:
+    """Find notes that the user could send. The last word may be unfinished, and no word lists the newest."""
+    found: Sequence[ItemSummary]
+    if link := ITEM_LINK.fullmatch(typed):
+        found = [await face.library.items.show(without_address(link[0]), fetch=False, timeout_s=0)]
+    elif words := plain_words(typed):
+        begun = f"{words}*" if ends_unfinished(words) else words
+        wanted = QueryRequest(begun, author="me", limit=_CANDIDATES, scope=Scope.LOCAL, words_only=True)
+        found = (await final_result(face.finding.queries.query(wanted))).hits
+    else:
+        found = (await face.library.items.listed(ListFilter(mine=True, limit=_CANDIDATES))).items
+    return (await face.finding.discovering.sendable(found))[:_OFFERED]
 
 
 async def _enclose(request: web.Request) -> web.StreamResponse:
@@ -47,7 +76,13 @@ async def _enclose(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         # The user's cuts and words outlast a refusal.
         return face.render(
-            request, "enclose.html", status=409, preview=None, text=text, words=words, problem=error.line()
+            request,
+            "questions/enclose.html",
+            status=409,
+            preview=None,
+            text=text,
+            words=words,
+            problem=error.line(),
         )
 
 
@@ -62,7 +97,7 @@ async def _preview(
     rendered = await preview_of(face, {"text": text, "to": PRIVATE})
     return face.render(
         request,
-        "enclose.html",
+        "questions/enclose.html",
         preview=preview,
         rendered=rendered.text,
         text=preview.text,
@@ -82,7 +117,7 @@ async def _introduce(request: web.Request) -> web.StreamResponse:
             raise
         return face.render(
             request,
-            "introduce.html",
+            "questions/introduce.html",
             ref=request.match_info["item"],
             terms=error.message,
             back=field(fields, "back"),

@@ -1,0 +1,1 @@
+"""Views of questions: asking them, their list, and answers with a note."""
