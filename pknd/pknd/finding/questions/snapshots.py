@@ -123,12 +123,7 @@ def relinked(text: str, pictures: Mapping[str, str]) -> str:
             )
             if opening < link.at:
                 edits.append((opening - text.endswith("!", 0, opening), opening + 1, ""))
-    # After a bracket, "(link left out)" would read as the address of a new link.
-    spaced = [
-        (begin, end, f" {new}" if new.startswith("(") and text.endswith("]", 0, begin) else new)
-        for begin, end, new in edits
-    ]
-    return _spliced(text, spaced)
+    return _spliced(text, edits)
 
 
 def without_names(text: str, names: Iterable[str]) -> str:
@@ -164,7 +159,13 @@ def _spliced(text: str, edits: list[tuple[int, int, str]]) -> str:
     for begin, end, new in sorted(edits):
         parts += [text[at:begin], new] if begin >= at else []
         at = max(at, end)
-    return "".join((*parts, text[at:]))
+    joined: list[str] = []
+    for part in filter(None, (*parts, text[at:])):
+        # "[1]" and "(link left out)" would form a new link.
+        if joined and joined[-1].endswith("]") and part.startswith("("):
+            joined.append(" ")
+        joined.append(part)
+    return "".join(joined)
 
 
 def _folded(words: str) -> str:

@@ -79,6 +79,11 @@ def test_fields_tags_and_hidden_comments_stay_behind():
     assert snapshot(text, "text/markdown", "Log", None) == "# Log\n\nIt leaks."
 
 
+@pytest.mark.parametrize("link", ["[[Secret]]", "[](Secret.md)", "![](Secret.png)"])
+def test_a_link_that_is_left_out_forms_no_new_one(link):
+    assert relinked(f"Lazy [1]{link}.", {}) == "Lazy [1] (link left out)."
+
+
 def test_other_texts_stay_text():
     assert snapshot("a <b> ```", "text/plain", "Log", None) == "# Log\n\n````\na <b> ```\n````"
 
@@ -88,6 +93,7 @@ def test_other_texts_stay_text():
     [
         (NOTE, "kettle", NOTE[NOTE.index("## K") : NOTE.index("Oven\n--")] + "[1]: lid.png"),
         (NOTE, "Oven", NOTE[NOTE.index("Oven\n--") : -1]),
+        ("# Work\n\n## C# ##\n\nLazy.\n\n## Diary\n\nToo much C#.", "C#", "## C# ##\n\nLazy."),
         (NOTE, "intro", "# Log\n\nIntro."),
         ("# Diary\n\nA quarrel.\n\nThe kettle\nleaks.\n\nA walk.", "kettle leaks", "The kettle\nleaks."),
     ],
