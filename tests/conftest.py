@@ -5,36 +5,25 @@ from __future__ import annotations
 import gc
 import os
 import re
-import shutil
 import signal
 import socket
-import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from functools import cache
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_system import system
 from tests.support import compiled_templates, one_core, settling
 from tests.support.forking import ForkingPopen, Forks
 from tests.support.leftovers import end_daemons
-from tests.windows import wine
+from tests.support.needs import require
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 _DEFERRED_FILE = re.compile(rb"^pytestmark = (?:.*|\[\s+pytest\.)mark\.(?:slow|long)\b", re.MULTILINE)
-_PROGRAMS = {
-    "dunst": ("dunst", "dbus-daemon", "Xvfb", "xdotool"),
-    "avahi": ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare"),
-    "tesseract": ("tesseract",),
-    "engines": ("firefox-esr", "WebKitWebDriver", "Xvfb"),
-}
 
 # Let failed asserts in the shared helpers show their values.
 _HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}
@@ -59,77 +48,6 @@ settings.register_profile(
     max_examples=600,
 )
 settings.load_profile("pkn")
-
-
-@cache
-def _lacks(what: str) -> str | None:
-    """Why this machine cannot run a test that needs `what`; None where it can."""
-    if what == "node":
-        return None if shutil.which("node") and shutil.which("npm") else "Node.js and npm are not installed"
-    if what in ("pycddl", "openapi_spec_validator"):
-        return None if find_spec(what) else f"{what} has no wheels for this Python and system"
-    if what == "chromium":
-        return None if shutil.which("chromium") else "Chromium is not installed"
-    if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate"):
-        return None if shutil.which(what) else f"{what} is not installed"
-    if what == "pandoc":
-        listed = ["pandoc", "--list-input-formats"]
-        formats = subprocess.run(listed, capture_output=True).stdout if shutil.which("pandoc") else b""
-        return None if b"asciidoc" in formats else "pandoc 3.8.3 or newer is not installed"
-    if what == "editor":
-        built = Path(__file__).parents[1] / "pknd/pknd/faces/web/static/built/editor.js"
-        return None if built.exists() else "the visual editor is not built: make editor"
-    if what == "miniupnpd":
-        return (
-            None if shutil.which("miniupnpd") and shutil.which("nft") else "miniupnpd or nft is not installed"
-        )
-    if what == "model":
-        from tests.support.models import why_no_model
-
-        return why_no_model()
-    if what == "speech":
-        from tests.support.models import why_no_speech
-
-        return why_no_speech()
-    if what == "release":
-        from tests.support.released import why_no_release
-
-        return why_no_release()
-    if what == "posix":
-        return "it uses modes, signals, links or names that Windows lacks" if os.name == "nt" else None
-    if what == "raw names":
-        return None if sys.platform == "linux" else "file names must be Unicode here"
-    if what == "wine":
-        return None if wine.is_ready() else "make test-windows sets up Wine"
-    if what == "root":
-        return None if system.user_id() == 0 else "it needs root"
-    if what == "namespaces":
-        if system.user_id() != 0 or not shutil.which("ip"):
-            return "network namespaces need root and iproute2"
-        probe = subprocess.run(["unshare", "--net", "ip", "netns", "list"], capture_output=True, check=False)
-        return None if probe.returncode == 0 else "network namespaces do not work here"
-    if what == "routers":
-        if reason := _lacks("namespaces") or (None if shutil.which("nft") else "nftables is not installed"):
-            return reason
-        probe = subprocess.run(
-            ["unshare", "--net", "nft", "list", "tables"], capture_output=True, check=False
-        )
-        return None if probe.returncode == 0 else "nftables does not work here"
-    if what == "delay":
-        found = shutil.which("vde_switch") and shutil.which("wirefilter") and Path("/dev/net/tun").exists()
-        return None if found else "a delay needs vde-switch, vde-wirefilter and tap devices"
-    if what == "no desktop":
-        return None if sys.platform == "linux" else "it would notify on the real desktop"
-    if what in _PROGRAMS:
-        missing = [name for name in _PROGRAMS[what] if shutil.which(name) is None]
-        return f"{', '.join(missing)}: not installed" if missing else None
-    if what.startswith("collection:"):
-        # Here, since a source distribution has tests and no benchmarks.
-        from bench.documents import folder_of, is_there
-
-        name = what.removeprefix("collection:")
-        return None if is_there(name) else f"{folder_of(name)} is absent (docs/performance.md)"
-    raise ValueError(f"a test needs {what!r}, which tests/conftest.py does not know")
 
 
 def pytest_asyncio_loop_factories() -> dict[str, object]:
@@ -227,10 +145,14 @@ def pytest_runtest_logfinish() -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    for marker in item.iter_markers("needs"):
-        reason = _lacks(marker.args[0])
-        if reason is None:
-            continue
-        if os.environ.get("PKN_REQUIRE_ALL") == "1":
-            pytest.fail(f"PKN_REQUIRE_ALL=1, but {reason}", pytrace=False)
-        pytest.skip(reason)
+    require(*(marker.args[0] for marker in item.iter_markers("needs")))
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--list-skipped", metavar="FILE", help="write the ids of the skipped tests to a file")
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if file := config.getoption("--list-skipped"):
+        skipped = sorted(report.nodeid for report in terminalreporter.stats.get("skipped", ()))
+        Path(file).write_text("".join(f"{name}\n" for name in skipped), "utf-8")

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.rendering import markdown_html
+from tests.support.needs import require
 
 ROOT = Path(__file__).parents[2]
 NODE = shutil.which("node")
-HAS_PACKAGES = NODE is not None and (ROOT / "node_modules" / "esbuild").is_dir()
 _BUNDLE = (
     "require('esbuild').buildSync({entryPoints: [process.argv[1]], bundle: true, platform: process.argv[2]})"
 )
@@ -31,6 +31,7 @@ def bundled(script: Path, platform: str = "node") -> str:
 
 def run_node(*arguments: str, given: str = "") -> str:
     """Run Node and return its output."""
+    require("editor")
     command = [str(NODE), *arguments]
     done = subprocess.run(command, cwd=ROOT, input=given, capture_output=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -14,10 +14,9 @@ from playwright.sync_api import Browser, Page
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.html.rendering import markdown_html
 from pknd.formats.html.texts import cleaned
-from tests.browser.readings import HAS_PACKAGES, bundled, disagreement, run_node
+from tests.browser.readings import bundled, disagreement, run_node
 from tests.support.chromium import chromium as chromium
 
-pytestmark = pytest.mark.skipif(not HAS_PACKAGES, reason="needs Node and the packages of `npm ci`")
 HERE = Path(__file__).parent
 
 

@@ -19,7 +19,7 @@ VECTORS = HERE.parent / "vectors"
 INSTALL_SECONDS = 110
 
 
-@pytest.mark.needs("node")
+@pytest.mark.needs("editor")  # for the Node and the registry that built it
 def test_node_reads_our_records_and_we_read_those_of_node(tmp_path: Path) -> None:
     for file in (*HERE.glob("package*.json"), *HERE.glob("*.mjs")):
         shutil.copy(file, tmp_path)

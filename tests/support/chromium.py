@@ -15,6 +15,7 @@ import pytest
 from playwright.sync_api import Browser, Error, Locator, Page, expect, sync_playwright
 
 from tests.support.harness import WAIT_SECONDS, AnyNode
+from tests.support.needs import require
 
 expect.set_options(timeout=WAIT_SECONDS * 1000)
 
@@ -48,6 +49,8 @@ setattr(Locator, "click", _click)  # noqa: B010
 @pytest.fixture
 def chromium(pytestconfig: pytest.Config) -> Iterator[Browser]:
     """The browser that this process's tests share. Each has its own contexts."""
+    # Any view may lead into the editor.
+    require("chromium", "editor")
     browser, loop = _shared(pytestconfig)
     # Playwright marks its loop as running in this thread. Left so, no later test could run another.
     asyncio._set_running_loop(loop)
@@ -84,6 +87,7 @@ def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
 
 def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextManager[Browser]:
     """A whole browser on another host. The shell lacks the page that warns of a certificate."""
+    require("chromium", "editor")
     program = folder / "chromium"
     program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} chromium "$@"\n')
     program.chmod(0o755)

@@ -19,6 +19,7 @@ from aiohttp import ClientTimeout
 
 from tests.support.harness import WAIT_SECONDS, wait_for
 from tests.support.inside import Inside
+from tests.support.needs import require
 from tests.support.page import browser_of
 
 # It names no folder of services, so the bus starts nothing of the real desktop.
@@ -118,7 +119,8 @@ def _end(process: subprocess.Popen[str]) -> None:
 
 @pytest.fixture
 def desktop(monkeypatch: pytest.MonkeyPatch) -> Iterator[Desktop]:
-    """The desktop of all daemons that the test makes. Mark the test `needs("dunst")`."""
+    """The desktop of all daemons that the test makes."""
+    require("dunst")
     # The path of a socket must be short.
     with tempfile.TemporaryDirectory() as folder, ExitStack() as closing:
         made = Desktop(Path(folder), closing)

@@ -1,4 +1,4 @@
-"""A released pkn as a real daemon and command, taken from git history. Mark such tests `needs("release")`."""
+"""A released pkn as a real daemon and command, taken from git history."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from tempfile import TemporaryDirectory
 
 from pkn_system import system
 from tests.support.harness import Node
+from tests.support.needs import require
 
 RELEASES = {
     "0.3.0": "7de32090baac44936ee09208777ed047a828e191",
@@ -33,6 +34,7 @@ class ReleasedNode(Node):
     def __init__(
         self, name: str, folder: Path, version: str = "0.3.0", *, listen: str = "127.0.0.1:0"
     ) -> None:
+        require("release")
         super().__init__(name, folder, listen=listen)
         self.python = str(_path(_installed(version), "scripts") / "python")
         self.command = (self.python, "-P", "-m", "pkn_cli")
