@@ -12,6 +12,12 @@ PYTEST := $(BIN)/python -m pytest
 IN_PARALLEL := -n $(WORKERS) --dist worksteal
 # Otherwise each worker of each run rewrites the asserts of all tests, which doubles the time to collect them.
 unexport PYTHONDONTWRITEBYTECODE
+# uv and npm fail where they cannot write their caches.
+ifneq ($(shell test -w "$$HOME" && echo writable),writable)
+export UV_CACHE_DIR ?= $(CURDIR)/build/cache/uv
+export npm_config_cache ?= $(CURDIR)/build/cache/npm
+export PIP_NO_CACHE_DIR ?= 1
+endif
 
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
 scenarios = $(foreach name,$(1),$(or $(wildcard tests/e2e/*/test_$(name).py),$(error no scenario "$(name)")))
@@ -40,9 +46,8 @@ $(STAMP): requirements/dev.txt pyproject.toml $(VENV)/pyvenv.cfg
 $(NPM_STAMP): package-lock.json
 	npm ci --ignore-scripts --no-audit --no-fund
 
-# Without npm there is only the Markdown editor, and the tests of the visual one are skipped.
-editor: $(if $(shell command -v npm),$(NPM_STAMP))
-	$(if $^,npm run --silent build,@echo "npm was not found, so the visual editor is left out")
+editor:
+	@sh tools/browser/build.sh
 
 # Once, before many processes each compile the source.
 bytecode: $(STAMP) editor
@@ -52,7 +57,7 @@ demo: bytecode
 	$(BIN)/python demo/run.py $(if $(DIR),"$(DIR)")
 
 test: bytecode
-	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long"
+	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long" $(ARGS)
 
 test-slow: bytecode
 	$(PYTEST) $(IN_PARALLEL) -m "slow and not long"

@@ -8,6 +8,8 @@ version() { "$1" -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2> /dev/
 # The pinned requirements have wheels for these. A later Python is used only on request.
 has_wheels() { case $(version "$1") in 3.1[1-5]) ;; *) return 1 ;; esac; }
 is_recent() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null; }
+# Debian's Python lacks these until python3-venv is installed.
+has_venv() { "$1" -c 'import ensurepip, venv' 2> /dev/null; }
 
 find_python() {
     for python in python3 python3.14 python3.13 python3.12 python3.11 python3.15 python; do
@@ -29,6 +31,11 @@ python=${wanted:-$(find_python)} ||
     fail "Python 3.11 to 3.15 was not found: install it, as by \"uv python install 3.14\", or add PYTHON=/path/to/python"
 # It may be the Python of the environment that is cleared.
 python=$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')
+has_venv "$python" || command -v uv > /dev/null ||
+    fail "$python cannot make a virtual environment: install the package python3-venv, or uv"
 echo "Making $folder with Python $(version "$python")"
-# Debian's Python lacks venv until python3-venv is installed.
-"$python" -m venv --clear "$folder" || uv venv --quiet --clear --seed --python "$python" "$folder"
+if has_venv "$python"; then
+    "$python" -m venv --clear "$folder"
+else
+    uv venv --quiet --clear --seed --python "$python" "$folder"
+fi

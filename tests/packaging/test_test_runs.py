@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -48,6 +49,32 @@ def test_an_old_python_is_passed_over_and_its_environment_is_replaced(tmp_path):
     (folder / "a package").touch()
     assert make().returncode == make(sys.executable).returncode == 0
     assert (folder / "a package").exists()
+
+
+def test_without_venv_one_line_says_what_to_install(tmp_path):
+    (tmp_path / "ensurepip.py").write_text("raise ImportError")
+    command = ["/bin/sh", str(REPOSITORY / "tools/venv.sh"), str(tmp_path / "new"), sys.executable]
+    done = subprocess.run(
+        command, env={"PATH": "", "PYTHONPATH": str(tmp_path)}, capture_output=True, text=True
+    )
+    [line] = (done.stdout + done.stderr).splitlines()
+    assert done.returncode == 1 and "python3-venv" in line
+
+
+@pytest.mark.parametrize(
+    ("statuses", "reason"),
+    [({}, "npm was not found"), ({"node": 1, "npm": 0}, "Node 18"), ({"node": 0, "npm": 1}, "npm ci failed")],
+)
+def test_an_editor_that_cannot_be_built_is_left_out_unless_it_is_required(tmp_path, statuses, reason):
+    (tmp_path / "rm").symlink_to(shutil.which("rm") or "")
+    for name, status in statuses.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\nexit {status}\n")
+        (tmp_path / name).chmod(0o755)
+    command = ["/bin/sh", str(REPOSITORY / "tools/browser/build.sh")]
+    for status, required in enumerate(("", "1")):
+        environment = {"PATH": str(tmp_path), "PKN_REQUIRE_EDITOR": required}
+        done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+        assert done.returncode == status and reason in done.stderr
 
 
 def test_a_failing_test_leaves_no_daemon_and_other_daemons_go_on(tmp_path):
