@@ -18,6 +18,7 @@ from pknd.faces.web.gate import HOST, SECRET_BYTES, Gate
 from pknd.faces.web.listening import listen
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import ANY_PORT
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import WEB_PORT, WEB_SECRET
 from pknd.storage.store.sources.served_feeds import served_feeds
@@ -31,6 +32,7 @@ class WebInterface:
 
     def __init__(self, env: Environment, config: ConfigFile, services: Callable[[], Services]) -> None:
         self._env = env
+        self._config = config
         self._services = services
         self._runner: web.AppRunner | None = None
         self._face: Face | None = None
@@ -93,12 +95,21 @@ class WebInterface:
         app = application(face, self._acts)
         app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
-        runner, face.port = await listen(app, HOST, (known or PAGE_PORT, 0))
+        runner, face.port = await listen(app, HOST, self._ports(known))
         self._runner, self._face = runner, face
-        if not known:
+        if not known and self._config.config.web_port in (None, ANY_PORT):
             await self._env.store.write(partial(WEB_PORT.put, value=face.port))
         log.event("web.listening", address=f"{HOST}:{face.port}")
         return face
+
+    def _ports(self, known: int | None) -> tuple[int, ...]:
+        """List the ports to try. `known` is the one in the user's bookmarks, and 0 is any free one."""
+        wanted = self._config.config.web_port
+        if wanted is None:
+            return known or PAGE_PORT, 0
+        if wanted == ANY_PORT:
+            return known or 0, 0
+        return (int(wanted),)
 
     async def stop(self) -> None:
         """Stop the server. Admitted browsers stay admitted."""

@@ -34,6 +34,7 @@ from pknd.storage.config.rule import SettingRule, number_within
 # A few settings; anything longer is not ours.
 CONFIG_BYTES = 64 * 1024
 DEFAULT_PORT = 7867
+ANY_PORT = "any"
 # The longest name in the DNS (RFC 1035).
 _HOST_CHARS = 253
 _GIB = 2**30
@@ -108,6 +109,7 @@ class Config:
     rank_half_life: float
     backup_folder: str | None
     web: bool
+    web_port: str | None
     notifications: bool | None
     outer_address: str | None
     feed_hours: float
@@ -165,6 +167,12 @@ def _listen(text: str) -> Listen:
     if host.startswith("[") != host.endswith("]") or (":" in host and not host.startswith("[")):
         raise ValueError
     return Listen(str(ipaddress.ip_address(host.strip("[]"))), int(port_text))
+
+
+def _port_or_any(text: str) -> str:
+    if text != ANY_PORT and not 1024 <= int(text) <= 65_535:
+        raise ValueError
+    return text
 
 
 def _public_address(text: str) -> str:
@@ -388,6 +396,15 @@ SETTINGS: dict[str, SettingRule] = {
         "Serve the web interface whenever the daemon runs. Left at its default, pkn does so once "
         "you have opened it.",
         needs_restart=True,
+    ),
+    "web_port": SettingRule(
+        _port_or_any,
+        "7868, or any free one if that is taken",
+        "a port above 1023, or any",
+        'web_port = "9000"',
+        "Port of the web interface on this machine. Links that others copy for you expect the usual one.",
+        needs_restart=True,
+        open_ended=True,
     ),
     "notifications": SettingRule(
         _switch,

@@ -40,6 +40,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         max_disk=10 * 2**30,
         backup_folder=str(Path.home() / "Nextcloud" / "backups"),
         web=True,
+        web_port="9000",
         notifications=True,
         skip_releases=("1.2.0", "1.2.1"),
         outer_address="https://pkn.example.org",
