@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+from urllib.parse import urlsplit
+
 import click
 
 
-def open_page(address: str) -> None:
-    """Open the address, and print it in case no browser comes."""
+def open_page(address: str, *, program: str) -> None:
+    """Open the address. Without a browser, print it, and say how else to go on with the command `program`."""
     import webbrowser
 
     if webbrowser.open(address):
         # That only means that the opener has started. It can still fail, as under WSL.
         click.echo(f"If no browser opens, go to {address}", err=True)
-    else:
-        click.echo(address)
+        return
+    port = urlsplit(address).port
+    click.echo("No browser was found on this machine. This address opens pkn once:", err=True)
+    click.echo(address)
+    click.echo(f"From another computer, first open a tunnel: ssh -L {port}:127.0.0.1:{port} HOST", err=True)
+    click.echo(f"Or stay in the terminal: {program} --help lists the first steps", err=True)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion, as_failure, as_failures
 from pkn_cli.reporting import tell, wants_json
-from pkn_client import Error, calls
+from pkn_client import Error, calls, errors
 from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, error_of
 from pkn_protocol.control.routes import Result
 
@@ -19,6 +20,20 @@ class ControlClient(calls.Caller):
     """Client of one home's daemon. All methods raise Failure, and NotRunning if no daemon answers."""
 
     _errors = staticmethod(as_failures)
+    awaits_start = False
+    """The next request waits briefly for a daemon that is just starting."""
+
+    def _connect(self, connect: Callable[[], None]) -> None:
+        may_wait = self.awaits_start
+        self.awaits_start = False
+        try:
+            connect()
+        except errors.NotRunning:
+            if not may_wait:
+                raise
+            from pkn_cli.awaiting_start import connect_once_started
+
+            connect_once_started(self._home, connect, show_progress=not wants_json(sys.argv[1:]))
 
     def _tell_stalled(self, error: Error) -> None:
         if not wants_json(sys.argv[1:]):

@@ -33,9 +33,13 @@ def typed(command: str = "") -> str:
 
 
 class App:
-    """One run of `pkn`. `home_option` is the value of `--home`; `json` tells whether to print JSON."""
+    """One run of `pkn`. `home_option` is the value of `--home`; `json` tells whether to print JSON.
 
-    def __init__(self, home_option: str | None) -> None:
+    With `awaits_start`, its first request waits briefly for a daemon that is just starting.
+    """
+
+    def __init__(self, home_option: str | None, *, awaits_start: bool = False) -> None:
+        self._awaits_start = awaits_start
         self.home_option = home_option
         self.json = False
         self._client: ControlClient | None = None
@@ -55,6 +59,7 @@ class App:
             self._client = ControlClient(
                 self.home, start_hint=f"start it with: {typed('up')}", warn=self.warn, program=typed()
             )
+            self._client.awaits_start = self._awaits_start
         return self._client
 
     def answer(self, route: Route[Request, Result], request: Request | None = None) -> Result:

@@ -185,6 +185,6 @@ def pkn(context: click.Context, home: str | None) -> None:
 
     Every command takes --json. Exit status: 0 done, 1 failed, 2 wrong usage, 3 your daemon is not running.
     """
-    context.obj = App(home)
+    context.obj = App(home, awaits_start=True)
     if context.invoked_subcommand is None:
         click.echo(context.get_help())

@@ -201,7 +201,7 @@ class Transport:
         try:
             with _explained(seconds, guard):
                 try:
-                    connection.connect()
+                    self._connect(connection.connect)
                 except (TimeoutError, BlockingIOError) as error:
                     # The daemon accepts no connections, and the queue of the socket is full.
                     raise self._not_answering() from error
@@ -217,6 +217,10 @@ class Transport:
         finally:
             guard.close()
             connection.close()
+
+    def _connect(self, connect: Callable[[], None]) -> None:
+        """Make one connection, so that a subclass can wait for a daemon."""
+        connect()
 
     def _errors(self) -> AbstractContextManager[None]:
         """Surround each call, so that a subclass can convert its errors."""

@@ -30,6 +30,11 @@ def home_folder(given: str | None) -> Path:
     return Path(os.path.realpath(Path(chosen).expanduser()))
 
 
+def usual_home() -> Path:
+    """Return the home of a daemon that gets neither `--home` nor PKN_HOME."""
+    return home_folder(_data_folder())
+
+
 def _data_folder() -> str:
     # Loading platformdirs takes a tenth of a command's time, and most homes are in the usual place.
     usual = system.usual_data_folder

@@ -6,7 +6,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TextIO
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TextIO
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -120,6 +120,14 @@ class Privacy(ABC):
         """Give a new file or folder the rights of its parent, where it does not inherit them."""
 
 
+class Launch(NamedTuple):
+    """How a running process was started."""
+
+    arguments: Sequence[str]
+    environment: Mapping[str, str]
+    folder: Path
+
+
 class Processes(ABC):
     announces_logout = True
     """Whether a daemon gets a signal before the system ends it."""
@@ -142,6 +150,18 @@ class Processes(ABC):
             return " ".join(psutil.Process(pid).cmdline())
         except (psutil.Error, OSError):
             return None
+
+    def launches_with(self, word: str) -> Iterator[Launch]:
+        """Describe the processes that have a word within an argument, as far as the system tells."""
+        import psutil
+
+        for process in psutil.process_iter():
+            try:
+                arguments = process.cmdline()
+                if any(word in argument for argument in arguments):
+                    yield Launch(arguments, process.environ(), Path(process.cwd()))
+            except (psutil.Error, OSError):  # It has ended, or is another user's.
+                continue
 
     @abstractmethod
     def kill_command(self, pid: int, *, force: bool = False) -> str:

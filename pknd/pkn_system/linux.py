@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
 
-from pkn_system.interface import Icon
+from pkn_system.interface import Icon, Launch
 from pkn_system.posix import Posix
 
 if TYPE_CHECKING:
@@ -70,6 +70,17 @@ class Linux(Posix):
             return os.fsdecode(Path(f"/proc/{pid}/cmdline").read_bytes()).replace("\0", " ")
         except OSError:
             return None
+
+    def launches_with(self, word: str) -> Iterator[Launch]:
+        for process in Path("/proc").glob("[0-9]*"):
+            try:
+                arguments = _words_in(process / "cmdline")
+                if any(word in argument for argument in arguments):
+                    variables = [entry.partition("=") for entry in _words_in(process / "environ")]
+                    environment = {name: value for name, _, value in variables}
+                    yield Launch(arguments, environment, (process / "cwd").readlink())
+            except OSError:  # It has ended, or is another user's.
+                continue
 
     def prepare_daemon(self, open_files: int) -> None:
         super().prepare_daemon(open_files)
@@ -134,6 +145,10 @@ def _call_glibc(name: str, *arguments: int) -> None:
 
     if (function := getattr(ctypes.CDLL(None), name, None)) is not None:
         function(*arguments)
+
+
+def _words_in(file: Path) -> list[str]:
+    return os.fsdecode(file.read_bytes()).rstrip("\0").split("\0")
 
 
 def _stat_field(pid: int, number: int) -> str:

@@ -202,7 +202,9 @@ def argument_parser() -> argparse.ArgumentParser:
         allow_abbrev=False,
     )
     parser.add_argument("--home", metavar="DIR", help="where everything is kept (default: $PKN_HOME)")
-    parser.add_argument("--name", help="the name that others see")
+    parser.add_argument(
+        "--name", help="the name that others see; `pkn up` or the browser can ask for it later"
+    )
     first = parser.add_mutually_exclusive_group()
     first.add_argument(
         "--join",
@@ -219,7 +221,7 @@ def argument_parser() -> argparse.ArgumentParser:
         action="store_true",
         help="neither announce this daemon on the local network nor look for others",
     )
-    parser.add_argument("--web", action="store_true", help="serve the web interface; it asks for a name")
+    parser.add_argument("--web", action="store_true", help="serve the web interface")
     parser.add_argument("--log-level", choices=[level.value for level in LogLevel], help="default info")
     parser.add_argument(
         "--log-format", choices=[form.value for form in LogFormat], default="logfmt", help="default logfmt"

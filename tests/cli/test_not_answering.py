@@ -64,7 +64,8 @@ def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run:
     assert daemon.probes, "the daemon was probed meanwhile"
 
 
-def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run) -> None:
+def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pkn_cli.awaiting_start.WAIT_SECONDS", 0.1)
     assert "pknd is not running" in run("status").stderr
     # What holds the home runs, and there is no socket yet.
     holder = subprocess.Popen(

@@ -9,7 +9,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, fetched, moment, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.people import standing
+from pkn_cli.output.people import advice_on_strangers, standing
 from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.tables import print_fields, print_table
@@ -95,6 +95,8 @@ def _print_all(app: App, known: Peers) -> None:
 
 def _print_obstacles(app: App, known: Peers) -> None:
     """Print to standard error, so that scripts find the table alone."""
+    if advice := advice_on_strangers(known.peers):
+        app.note(advice)
     for peer in known.unreached:
         name = peer.name or "A computer"
         app.note(f"{name} was seen on this network {ago(peer.seen)}, but not reached")

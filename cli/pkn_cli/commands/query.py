@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 
 import click
 from click.core import ParameterSource
@@ -11,6 +12,7 @@ from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
+from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -112,6 +114,8 @@ def query(
     )
     result = app.result(QueryResult, _final(app, request))
     _print(app, result, local=local, timeout=timeout)
+    if scope is Scope.HORIZON and circle is None and not result.peers_asked:
+        _point_to_strangers(app)
     if result.meaning_problem:
         app.note(harmless(result.meaning_problem))
     elif result.meaning_may_help:
@@ -120,6 +124,16 @@ def query(
         app.note(offer())
     if result.offered_teams and can_ask() and is_terminal(sys.stdout):
         _offer_teams(app, result.offered_teams)
+
+
+def _point_to_strangers(app: App) -> None:
+    from pkn_cli.output.people import advice_on_strangers
+    from pkn_protocol.control.people import NETWORK
+
+    # An older daemon has no such route. Unlike PEERS, it does not renew the search for peers.
+    with suppress(Failure):
+        if advice := advice_on_strangers(app.client.call(NETWORK).peers):
+            app.note(advice)
 
 
 def _offer_teams(app: App, teams: tuple[str, ...]) -> None:

@@ -48,7 +48,7 @@ def status(app: App, review: bool, yes: bool) -> None:
     about = app.answer(STATUS)
     print_fields(
         [
-            ("you", harmless(about.name)),
+            ("you", harmless(about.name) or _without_name(about)),
             ("fingerprint", harmless(about.fingerprint)),
             ("recovered", _recovered(about.recovered)),
             ("removed", _removed() if about.removed else ""),
@@ -140,3 +140,8 @@ def _clock(about: Status) -> str:
         return ""
     side = "ahead of" if off_s > 0 else "behind"
     return f"{span(abs(off_s))} {side} the clocks of your peers; set the date and time of this machine"
+
+
+def _without_name(about: Status) -> str:
+    """A recovered home gets its name from friends."""
+    return "" if about.recovered else f"no name is set yet; choose one with {typed('up --name NAME')}"

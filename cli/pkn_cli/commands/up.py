@@ -27,7 +27,7 @@ from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STA
     prints="your name, the address of your daemon, and what to do next.",
     examples=["pkn up --name Ada", "pkn up --web", "pkn up --join INVITATION", "pkn up --recover"],
 )
-@click.option("--name", metavar="NAME", help="Name that others see; the first start asks for it.")
+@click.option("--name", metavar="NAME", help="Name that others see; a terminal asks if it is missing.")
 @click.option(
     "--listen", metavar="HOST:PORT", help="Address for incoming connections in this run (default *:7867)."
 )
@@ -73,14 +73,14 @@ def up(
             "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
     options = _options(name, listen, no_mdns)
-    if name is None and invitation is None and not (recover or new_key) and is_new(app.home) and web:
-        options.append("--web")
-    _start(app, options, recover=recover, new_key=new_key, invitation=invitation)
+    _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks=web)
     if web and not app.json:
-        open_page(app.client.call(OPEN_BROWSER).url or "")
+        open_page(app.client.call(OPEN_BROWSER).url or "", program=typed())
 
 
-def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invitation: str | None) -> None:
+def _start(
+    app: App, options: list[str], *, recover: bool, new_key: bool, invitation: str | None, browser_asks: bool
+) -> None:
     if new_key:
         recover, options = True, [*options, "--new-key"]
     try:
@@ -99,15 +99,15 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
                 "name another home with --home",
             )
         # The installation leaves a daemon running that waits for a name.
-        if options[:1] == ["--name"] and not status["name"] and not status.get("recovered"):
-            app.client.call(SET_SETTING.of("name"), SettingRequest(options[1]))
-            status, options = app.client.json(STATUS), options[2:]
+        if options[:1] == ["--name"] and _lacks_name(status):
+            status = _set_name(app, options[1])
+            options = options[2:]
         if options:
             app.note(
                 f"pknd is already running, so {' '.join(options[::2])} had no effect; "
                 f"to stop it: {typed('down')}"
             )
-        _show(app, status, started=False)
+        _show(app, status if browser_asks else _with_name(app, status), started=False)
         return
     if recover:
         _recover(app, options)
@@ -115,10 +115,27 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
     if invitation is not None:
         _join(app, options, sys.stdin.read() if invitation == "-" else invitation)
         return
-    if not {"--name", "--web"} & set(options) and is_new(app.home):
+    if "--name" not in options and not browser_asks and is_new(app.home):
         options += ["--name", _asked_name(app)]
     status, ours = start_daemon(app, options)
-    _show(app, status, started=ours)
+    _show(app, status if browser_asks else _with_name(app, status), started=ours)
+
+
+def _lacks_name(status: JsonObject) -> bool:
+    """A recovered home gets its name from friends."""
+    return not status["name"] and not status.get("recovered")
+
+
+def _with_name(app: App, status: JsonObject) -> JsonObject:
+    """Ask on a terminal for the name of a daemon that runs without one, and return its new status."""
+    if _lacks_name(status) and can_ask() and not app.json:
+        return _set_name(app, _asked_name(app))
+    return status
+
+
+def _set_name(app: App, name: str) -> JsonObject:
+    app.client.call(SET_SETTING.of("name"), SettingRequest(name))
+    return app.client.json(STATUS)
 
 
 def _join(app: App, options: list[str], invitation: str) -> None:
@@ -198,7 +215,7 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     if joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
     elif not about.name and about.recovered is None:
-        app.say(f"Next: type your name into the web interface, or {typed('up --name NAME')}")
+        app.say(f"Next: choose your name in the browser, or with {typed('up --name NAME')}")
     elif about.items == 0:
         app.say(f"Next: {typed('publish FILE')} adds an item, {typed('peers')} shows who is near")
     else:

@@ -54,7 +54,7 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
     elif no_browser:
         click.echo(address)
     else:
-        open_page(address)
+        open_page(address, program=typed())
 
 
 def _print_pairing(app: App, pairing: Pairing) -> None:

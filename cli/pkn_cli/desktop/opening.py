@@ -15,7 +15,7 @@ from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import read_invitation_file
-from pkn_cli.starting import START_SECONDS, ensure_daemon, is_new
+from pkn_cli.starting import START_SECONDS, ensure_daemon
 from pkn_protocol.control.invitations import OPEN_INVITATION, OfferRequest
 from pkn_protocol.control.status import OPEN_BROWSER
 from pkn_system import system
@@ -58,7 +58,7 @@ def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
             tab.show(_SLOW)
 
     try:
-        ensure_daemon(app, ["--web"] if is_new(app.home) else [], show)
+        ensure_daemon(app, [], show)
         if invitation is None:
             return app.client.call(OPEN_BROWSER).url or ""
         return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from pkn_cli.context import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.references import claimed_name, distance_name, key_ref
+from pkn_cli.output.references import claimed_name, distance_name, key_ref, person_name
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.discovering import Expert
-from pkn_protocol.control.people import Peer, Person, Trust
+from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
 
 def print_person(person: Person, *, key: bool = True) -> None:
@@ -54,6 +57,20 @@ def standing(person: Person | Peer | Expert) -> str:
     if is_far and person.met_in:
         return "former colleague"
     return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
+
+
+def advice_on_strangers(peers: Sequence[Peer]) -> str:
+    """Name trust as the next step if strangers are online; otherwise return an empty text."""
+    online = [peer for peer in peers if peer.state is PeerState.ONLINE and standing(peer) == "stranger"]
+    strangers = {peer.author: peer for peer in online if peer.author}
+    if not strangers:
+        return ""
+    why = "to search each other's notes, trust each other"
+    if len(strangers) > 1:
+        return f"{len(strangers)} strangers are online; {why}: {typed('trust PERSON')}"
+    [(key, peer)] = strangers.items()
+    name = person_name(peer.petname, peer.name) or key_ref(key)
+    return f"{name} is online, but a stranger; {why}: {typed(f'trust {key_ref(key)}')}"
 
 
 def seen(person: Person) -> str:

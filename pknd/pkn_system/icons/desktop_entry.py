@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX, SUMMARY
@@ -60,6 +61,10 @@ class DesktopEntry:
     def remove(self) -> None:
         for file in (self._entry, self._type, *self._pictures.values()):
             file.unlink(missing_ok=True)
+        for picture in self._pictures.values():
+            with suppress(OSError):  # Other programs have icons there.
+                picture.parent.rmdir()
+                picture.parent.parent.rmdir()
         self._renew_caches()
 
     def _renew_caches(self) -> None:

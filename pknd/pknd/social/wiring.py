@@ -16,7 +16,7 @@ from pknd.storage.wiring import StorageWing
 async def open_social(storage: StorageWing) -> SocialWing:
     """Found the user's identity if it is new, finish what the last run left, and read whom they trust."""
     env, settings = storage.env, storage.config.config
-    await env.store.write(lambda db: founding_records(db, env, settings.name, page_asks=settings.web))
+    await env.store.write(lambda db: founding_records(db, env, settings.name))
     await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))

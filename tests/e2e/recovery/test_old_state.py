@@ -20,7 +20,7 @@ from pknd.faces.review import SharingReview
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import backups
-from tests.support.harness import Node, running
+from tests.support.harness import Node, running, wait_for
 from tests.support.homes import HOMES, back_up, go_back
 from tests.support.inside import Inside, until
 from tests.support.inside_node import InsideNode
@@ -223,9 +223,12 @@ def test_a_first_start_without_a_name_is_no_recovery(tmp_path: Path) -> None:
     anna = Node("Anna", tmp_path)
     for _ in range(2):
         words = ["--home", str(anna.home), "--listen", "127.0.0.1:0", "--no-mdns"]
-        program = Path(sys.executable).with_name("pknd")
-        done = subprocess.run([program, *words], capture_output=True, text=True, timeout=40, check=False)
-        assert "no name is set yet" in done.stderr
+        with subprocess.Popen([Path(sys.executable).with_name("pknd"), *words]):
+            try:
+                wait_for("the daemon", anna.answers)
+                assert anna.pkn("status")["name"] == ""
+            finally:
+                anna.pkn("down")
     with running(anna):
         assert not anna.pkn("status", "--review")["waiting"]
 

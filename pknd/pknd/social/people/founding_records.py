@@ -21,16 +21,14 @@ from pknd.storage.store.social.people import device_block, device_record
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
 
-def founding_records(
-    db: sqlite3.Connection, env: Environment, name: str | None, *, page_asks: bool = False
-) -> list[Record]:
+def founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
     """Write the `device` record and the profile if they are missing or the name has changed.
 
-    A home whose keys are older than its database gets its name, and all else, from friends. Returns the
-    records that were written.
+    A home whose keys are older than its database gets its name, and all else, from friends. Any other
+    home without a name asks for one later. Returns the records that were written.
 
     Raises:
-        DomainError: there is no name yet, or the device must be joined but the author's secret is not here.
+        DomainError: the device must be joined but the author's secret is not here.
     """
     written: list[Record] = []
     keys, now, folder = env.keys, env.now(), env.home / "keys"
@@ -48,8 +46,6 @@ def founding_records(
     held = current(db, keys.author, "profile")
     known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
     if name is None and known is None and recovery_progress(db) is None:
-        if not (page_asks or NAMED_IN_PAGE.get(db)):
-            raise DomainError(ErrorCode.BAD_REQUEST, "no name is set yet", NextStep(Step.CHOOSE_NAME))
         NAMED_IN_PAGE.put(db, True)
     if name is not None and name != known:
         description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""

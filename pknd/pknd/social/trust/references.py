@@ -1,4 +1,4 @@
-"""Lookup of a person from what the user typed: a local name, a name in a circle, a key or its prefix."""
+"""Lookup of a person by a local name, a name in a circle, or the beginning of their or a device's key."""
 
 from __future__ import annotations
 
@@ -12,13 +12,15 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import find_member
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.people import holder_of_petname, known_authors
+from pknd.storage.store.social.people import authors_of_devices, holder_of_petname, known_authors
 
 _BEGINNING = "z6Mk"
 _LEAST_CHARS = 8
 _ME = ("me", "self")
 # What is typed of a key has 8 characters or more; somebody's name with a number at its end is none.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
+_DEVICE_KEY = re.compile(r"[0-9a-f]{12,64}")
+"""At least what `pkn peers` shows of it. Somebody could make a key that matches fewer digits."""
 _SHORTEST_KEY = 55
 """Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
@@ -44,6 +46,8 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
     start = text.removeprefix("did:key:").removeprefix(_BEGINNING)
     if len(start) >= _LEAST_CHARS:
         found = [key for key in sorted(everybody) if _begins(key, start)]
+        if _DEVICE_KEY.fullmatch(text):
+            found = sorted({*found, *map(did_key, authors_of_devices(db, text))})
         if len(found) == 1:
             return everybody[found[0]]
         if found:

@@ -159,6 +159,15 @@ def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:
     return None if row is None else AuthorId(row[0])
 
 
+def authors_of_devices(db: sqlite3.Connection, prefix: str) -> list[AuthorId]:
+    """List the authors of the known peers whose device key begins with these hexadecimal digits."""
+    rows = db.execute(
+        "SELECT DISTINCT author FROM peer WHERE author IS NOT NULL AND instr(hex(device), ?) = 1",
+        (prefix.upper(),),
+    )
+    return [AuthorId(author) for (author,) in rows]
+
+
 def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
     """Return a device's `device` record, if held."""
     row = db.execute(
