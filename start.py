@@ -3,7 +3,7 @@
 # ///
 """Install or update pkn from this folder, with its icon, and open it in the browser: `uv run start.py`.
 
-Further words go to `pkn up`.
+Further words go to `pkn up`. With --demo nothing is installed, and further words go to `pkn demo`.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import os
 import platform
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -29,10 +30,12 @@ PYTHONS = "3.14" if IS_WINDOWS and platform.machine() == "ARM64" else ">=3.11,<3
 WITH_PYTHON = ("--python", PYTHONS, *(["--managed-python"] if IS_WINDOWS else []))
 TESTED = "requirements/dev.txt"
 """Relative, since uv splits the value of --constraints at spaces."""
+PACKAGES = "Lib/site-packages" if IS_WINDOWS else "lib/*/site-packages"
 BUILT = "pknd/faces/web/static/built"
 SETUP_KEY = r"Software\Microsoft\Windows\CurrentVersion\Uninstall\pkn"
 OLDEST_UV_ON_WINDOWS = (0, 12, 4)
 """With an older one, each login opens a console."""
+FETCHING = "Fetching the libraries. The first time, this takes some minutes."
 UNCHANGED = "pkn was not installed, and nothing has changed. The lines above say why."
 
 
@@ -58,20 +61,34 @@ class Installation:
         return _uv("tool", "install", *tested, *options, requirement, **places)
 
     def has(self, file: str) -> bool:
-        packages = "Lib/site-packages" if IS_WINDOWS else "lib/*/site-packages"
-        return any(self.folder.glob(f"{packages}/{file}"))
+        return any(self.folder.glob(f"{PACKAGES}/{file}"))
+
+    def version(self) -> str | None:
+        found = next(self.folder.glob(f"{PACKAGES}/pknd-*.dist-info"), None)
+        return None if found is None else found.stem.removeprefix("pknd-")
+
+    def command(self, module: str, *words: str) -> list[str]:
+        return [str(self._python), "-P", "-m", module, *words]
 
     def run(self, module: str, *words: str) -> bool:
         try:
-            return subprocess.run([self._python, "-P", "-m", module, *words]).returncode == 0
+            return subprocess.run(self.command(module, *words)).returncode == 0
         except OSError as error:
             print(f"{self._python}: {error.strerror}", file=sys.stderr)
             return False
 
+    def home(self) -> str | None:
+        """Return the folder with the user's data; None if this installation cannot tell."""
+        code = "from pkn_system.home import home_folder; print(home_folder(None))"
+        command = [str(self._python), "-P", "-X", "utf8", "-c", code]
+        with suppress(OSError, subprocess.CalledProcessError):
+            return subprocess.check_output(command, stderr=subprocess.DEVNULL, encoding="utf-8").strip()
+        return None
+
     def stop_daemon(self) -> list[str] | None:
         """Stop the daemon of any installation. Return its options for `pkn up`; None if none ran."""
         try:
-            said = subprocess.check_output([self._python, "-P", "-m", "pkn_cli.desktop", "--options"])
+            said = subprocess.check_output(self.command("pkn_cli.desktop", "--options"))
         except (OSError, subprocess.CalledProcessError) as error:
             raise Failed(f"{error}\n{UNCHANGED}") from None
         if not self.run("pkn_cli.desktop", "--stop"):
@@ -88,8 +105,13 @@ def main() -> None:
     )
     parser.add_argument("--without-editor", action="store_true", help="update even if the editor gets lost")
     parser.add_argument("--uninstall", action="store_true", help="remove pkn and its icon; your data stays")
+    parser.add_argument("--demo", action="store_true", help="see a small network at work; installs nothing")
     given, words = parser.parse_known_args()
+    if given.demo and given.uninstall:
+        parser.error("--demo and --uninstall cannot be used together")
     _prepare()
+    if given.demo:
+        sys.exit(_demo(words))
     pkn = Installation(Path(_ask_uv("tool", "dir")), Path(_ask_uv("tool", "dir", "--bin")))
     previous = pkn.folder.with_name("pknd-previous")
     if previous.exists() and not pkn.receipt.exists():  # An update was killed.
@@ -103,6 +125,7 @@ def main() -> None:
             f"{other} was not installed by uv, and nothing has changed.\n"
             "First run `pkn down`, and `pipx uninstall pknd` or `pip uninstall pknd`. Your data stays."
         )
+    earlier_version = pkn.version()
     receipt = pkn.receipt.read_text("utf-8") if pkn.receipt.exists() else ""
     had = " ".join(re.findall(r"extras = (\[.*?\])", receipt))
     extras = ",".join(one for one in ("assistants", "speech") if vars(given)[one] or f'"{one}"' in had)
@@ -115,7 +138,7 @@ def main() -> None:
             )
         requirement = f"pknd{extras and f'[{extras}]'} @ {wheel.as_uri()}"
         # A trial fills uv's cache, and meets most faults while the old daemon still runs.
-        print("Fetching the libraries. The first time, this takes some minutes.", flush=True)
+        print(FETCHING, flush=True)
         trial = Installation(work / "tools", work / "commands")
         if not trial.install(requirement):
             raise Failed(UNCHANGED)
@@ -125,6 +148,7 @@ def main() -> None:
             is_up = _replace(pkn, previous, requirement, words, options)
         except OSError as error:
             raise Failed(f"{error}\nClose the programs that use pkn, and try again.") from None
+    print(_outcome(earlier_version, pkn.version()), flush=True)
     has_icon = _add_icon_and_command(pkn)
     if no_editor:
         print(f"\n{no_editor}", file=sys.stderr)
@@ -132,6 +156,42 @@ def main() -> None:
         raise Failed("pkn is installed, but did not start. The lines above say why.")
     if not has_icon:
         raise Failed("pkn runs, but may lack its icon. The lines above say why. `pkn up --web` opens it too.")
+
+
+def _outcome(earlier_version: str | None, version: str | None) -> str:
+    if earlier_version is None:
+        return f"pkn {version} is installed."
+    if earlier_version == version:
+        return f"pkn {version} is installed again."
+    return f"pkn is updated from {earlier_version} to {version}."
+
+
+def _demo(words: list[str]) -> int:
+    """Run `pkn demo` from a temporary installation, and return its exit status."""
+    # Each system has only some of them.
+    ending = [number for number in signal.Signals if number.name in ("SIGINT", "SIGTERM", "SIGHUP")]
+    for number in ending:
+        signal.signal(number, signal.default_int_handler)
+    with tempfile.TemporaryDirectory(prefix="pkn-", ignore_cleanup_errors=True) as name:
+        work = Path(name)
+        wheel, no_editor = _build(work)
+        if no_editor:
+            print(no_editor, file=sys.stderr)
+        print(FETCHING, flush=True)
+        trial = Installation(work / "tools", work / "commands")
+        if not trial.install(f"pknd @ {wheel.as_uri()}"):
+            raise Failed(UNCHANGED)
+        with subprocess.Popen(trial.command("pkn_cli", "demo", *words)) as demo:
+            # The demo needs its files until it has stopped its daemons.
+            for number in ending:
+                signal.signal(number, lambda received, _: _pass_on(received, demo))
+            return demo.wait()
+
+
+def _pass_on(number: int, process: subprocess.Popen[bytes]) -> None:
+    """Pass a signal on, unless it is the terminal's Ctrl-C, which reaches the process by itself."""
+    if number != signal.SIGINT or not sys.stdin.isatty():
+        process.terminate()
 
 
 def _prepare() -> None:
@@ -220,13 +280,19 @@ def _add_icon_and_command(pkn: Installation) -> bool:
 def _uninstall(pkn: Installation) -> None:
     if not pkn.folder.exists():
         raise Failed("uv has not installed pkn for this user.")
+    home = pkn.home()
     if pkn.has("pkn_cli/desktop"):
         is_ready = pkn.run("pkn_cli.desktop", "--remove")
     else:
         is_ready = pkn.run("pkn_cli", "down") and pkn.run("pkn_cli", "service", "remove")
     if not (is_ready and _uv("tool", "uninstall", "pknd")):
         raise Failed("pkn was not removed. The lines above say why.")
-    print("pkn is removed. Your data stays; docs/installing.md says where.")
+    print("pkn is removed. These stay until you delete them:")
+    print(f"  your keys, notes and settings: {home or 'see docs/installing.md'}")
+    print("  your backups and exports, wherever you put them")
+    print("  downloaded models, in Hugging Face's cache, and a line for shell completion if you added one")
+    print(f"  the libraries in uv's cache, {_ask_uv('cache', 'dir')}: uv cache clean")
+    print("  the editor's packages in npm's cache: npm cache clean --force")
 
 
 def _move(folder: Path, target: Path) -> None:

@@ -1,4 +1,4 @@
-"""The demo: four invented people on this machine find each other, trust, write together and form a team.
+"""The long demo: four invented people on this machine find each other, trust, write together and form a team.
 
     python demo/run.py [FOLDER]
 
@@ -9,20 +9,15 @@ by itself and leaves nothing running.
 from __future__ import annotations
 
 import contextlib
-import json
-import os
-import shutil
-import subprocess
 import sys
-import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
-GARDENS = Path(__file__).resolve().parent / "gardens"
-PKN = Path(sys.executable).with_name("pkn")
+from pkn_cli.demo.people import DemoFailed, Person, invented, wait_for
+from pkn_cli.output.terminal import bold, dim
+
 PEOPLE = ("Ada", "Bruno", "Chiara", "Bea")
-DEADLINE_SECONDS = 20.0
 PAGE = """# Flying without an engine
 
 A sailplane sinks 60 centimetres a second, and lives on air that rises faster.
@@ -35,75 +30,23 @@ BEAS_NOTE = "# A variometer that lies\n\nLook for water in the hose behind the p
 BEAS_DIARY = "# Saturday\n\nRepaired a cracked canopy with acrylic cement.\n"
 BEAS_LOG = "# Workshop log\n\nTo repair a cracked canopy, first drill a hole at the end of the crack.\n"
 BRUNOS_LINE = "- **Buzzards** use both, and show where the air rises.\n"
-_BOLD, _DIM, _END = ("\x1b[1m", "\x1b[2m", "\x1b[0m") if sys.stdout.isatty() else ("", "", "")
-
-
-class DemoFailed(Exception):
-    """A step did not show what it should."""
-
-
-class Person:
-    """A fixture person with a home of their own."""
-
-    def __init__(self, name: str, folder: Path) -> None:
-        self.name = name
-        self.home = folder / name.lower()
-        self.environment = {**os.environ, "PKN_HOME": str(self.home), "NO_COLOR": "1", "COLUMNS": "100"}
-
-    def pkn(self, *words: str, text: str = "", show: bool = True, may_fail: bool = False) -> str:
-        """Run a command as this person with `text` on standard input, and print it with its output.
-
-        Raises:
-            DemoFailed: it failed, and not `may_fail`.
-        """
-        if show:
-            print(f"{_BOLD}{self.name} $ pkn {' '.join(map(_quoted, words))}{_END}")
-        done = subprocess.run(
-            [PKN, *words],
-            env=self.environment,
-            input=text,
-            capture_output=True,
-            text=True,
-            timeout=600,
-            check=False,
-        )
-        if done.returncode != 0 and not may_fail:
-            raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {done.stderr.strip()}")
-        if show:
-            for line in (*done.stdout.splitlines(), *done.stderr.splitlines()):
-                print(f"    {line}")
-            print()
-        return done.stdout
-
-    def asked(self, *words: str, text: str = "") -> dict[str, object]:
-        """Return the JSON of a command."""
-        answer: dict[str, object] = json.loads(self.pkn(*words, "--json", text=text, show=False))
-        return answer
 
 
 def main(arguments: Sequence[str]) -> int:
     began = time.monotonic()
-    if arguments and not Path(arguments[0]).exists():
+    extra = Path(arguments[0]).resolve() if arguments else None
+    if extra is not None and not extra.exists():
         print(f"demo: {arguments[0]} does not exist; name a folder: make demo DIR=folder", file=sys.stderr)
         return 2
-    folder = Path(tempfile.mkdtemp(prefix="pkn-demo-"))
-    people = [Person(name, folder) for name in PEOPLE]
     try:
-        tour(people[:3], people[3], Path(arguments[0]).resolve() if arguments else None)
+        with invented(*PEOPLE, mdns=True) as people:
+            tour(people[:3], people[3], extra)
     except DemoFailed as error:
-        print(f"demo: {error}", file=sys.stderr)
-        for person in people:
-            log = person.home / "pknd.log"
-            if log.exists():
-                print(f"--- {log}\n" + "\n".join(log.read_text().splitlines()[-20:]), file=sys.stderr)
+        print(error.message, file=sys.stderr)
         return 1
-    finally:
-        for person in people:
-            subprocess.run(
-                [PKN, "down"], env=person.environment, capture_output=True, timeout=30, check=False
-            )
-        shutil.rmtree(folder, ignore_errors=True)
-    print(f"{_DIM}All daemons have stopped, nothing is left; {time.monotonic() - began:.0f} s.{_END}")
+    except KeyboardInterrupt:
+        return 130
+    print(dim(f"All daemons have stopped, nothing is left; {time.monotonic() - began:.0f} s."))
     return 0
 
 
@@ -111,10 +54,10 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     ada, bruno, chiara = people
     title("Three people start their daemons; this machine's loopback is their network")
     for person in people:
-        person.pkn("up", "--name", person.name, "--listen", "127.0.0.1:0")
+        person.start()
     title("Each imports a garden of twenty notes; some are for trusted people only")
     for person in people:
-        person.pkn("import", str(GARDENS / person.name.lower()), "--yes")
+        person.import_garden()
     if extra is not None:
         # Files that cannot be read are listed, and the others imported: the status is 1 then.
         ada.pkn("import", str(extra), "--to", "public", "--yes", may_fail=True)
@@ -135,8 +78,9 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     if not hits(chiara, "dandelion parachute")[0]["have_payload"]:
         raise DemoFailed("the text is not kept")
     title("Ada and Bruno trust each other, Chiara and Ada as well; Bruno and Chiara do not")
-    for one, other in ((ada, bruno), (bruno, ada), (ada, chiara), (chiara, ada)):
-        one.pkn("trust", str(other.asked("id")["id"]), other.name, "--yes", show=False)
+    for friend in (bruno, chiara):
+        ada.trust(friend)
+        friend.trust(ada)
     ada.pkn("people")
     title("One question, answered from all three gardens")
     wait_for("answers by three people", lambda: len(authors(ada, "what makes lift: wing, sail, seed")) >= 3)
@@ -159,23 +103,23 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     form_team(ada, bruno, chiara)
     title("What is stored where")
     for person in people:
-        status = person.asked("status")
+        status = person.json("status")
         print(
             f"    {person.name:8}{status['items']:>4} items by {status['authors']} people,"
             f" {status['records']} records, {status['own_bytes']} bytes of their own"
         )
     for path in sorted(ada.home.iterdir()):
-        print(f"    {_DIM}{path.name}{'/' if path.is_dir() else ''}{_END}")
+        print(dim(f"    {path.name}{'/' if path.is_dir() else ''}"))
     print()
 
 
 def read_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
     title("Bea works elsewhere, and only Chiara knows her; Ada finds and reads her note")
-    bea.pkn("up", "--name", bea.name, "--listen", "127.0.0.1:0", "--no-mdns")
-    bea.pkn("connect", json.loads(chiara.pkn("status", "--json", show=False))["listen"][0])
-    for one, other in ((bea, chiara), (chiara, bea)):
-        one.pkn("trust", str(other.asked("id")["id"]), other.name, "--yes", show=False)
-    note = str(bea.asked("publish", "-", "--to", "public", text=BEAS_NOTE)["item"])
+    bea.start("--no-mdns")
+    bea.pkn("connect", chiara.json("status")["listen"][0])
+    bea.trust(chiara)
+    chiara.trust(bea)
+    note = str(bea.json("publish", "-", "--to", "public", text=BEAS_NOTE)["item"])
     wait_for("Bea's note to arrive", lambda: holds(chiara, note))
     ada.pkn("query", "variometer hose", "--limit", "1")
     ada.pkn("show", note)
@@ -183,8 +127,8 @@ def read_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
 
 def ask_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
     title("Ada's search finds nothing, so she asks; Chiara sees that Bea may know, and passes it on")
-    bea.asked("publish", "-", "--to", "private", text=BEAS_LOG)
-    diary = str(bea.asked("publish", "-", text=BEAS_DIARY)["item"])
+    bea.json("publish", "-", "--to", "private", text=BEAS_LOG)
+    diary = str(bea.json("publish", "-", text=BEAS_DIARY)["item"])
     ada.pkn("query", '"cracked canopy"')
     question = ada.pkn("ask", "How do I repair a cracked canopy?", "--onward").split()[0]
     wait_for("the question to arrive", lambda: holds(chiara, question) and holds(chiara, diary))
@@ -203,21 +147,21 @@ def ask_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
 
 
 def comments(person: Person, item: str, having: str) -> list[dict[str, str]]:
-    shown = json.loads(person.pkn("show", item, "--json", show=False))
+    shown = person.json("show", item)
     return [comment for comment in shown["comments"] if comment[having]]
 
 
 def write_together(ada: Person, bruno: Person) -> str:
     """Show a page by two people; return its id."""
     title("Bruno edits a page of Ada's, rates it, and takes a cutting")
-    page = str(ada.asked("publish", "-", "--kind", "page", "--to", "public", text=PAGE)["item"])
+    page = str(ada.json("publish", "-", "--kind", "page", "--to", "public", text=PAGE)["item"])
     wait_for("the page to arrive", lambda: holds(bruno, page))
     bruno.pkn("edit", page, "-", text=PAGE + BRUNOS_LINE)
     bruno.pkn("rate", page, "5")
     bruno.pkn("cut", page, "-", "--title", "Buzzards as guides", text=BRUNOS_LINE)
 
     def all_arrived() -> bool:
-        shown = ada.asked("show", page)
+        shown = ada.json("show", page)
         return shown["versions"] == 2 and bool(shown["cuttings"]) and "'count': 1" in str(shown["ratings"])
 
     wait_for("Bruno's version, rating and cutting to arrive", all_arrived)
@@ -228,14 +172,14 @@ def write_together(ada: Person, bruno: Person) -> str:
 def form_team(ada: Person, bruno: Person, chiara: Person) -> None:
     title("Ada founds a team, and Bruno joins with its link")
     ada.pkn("team", "new", "aero")
-    page = str(ada.asked("publish", "-", "--kind", "page", "--to", "aero", text=HANDBOOK)["item"])
+    page = str(ada.json("publish", "-", "--kind", "page", "--to", "aero", text=HANDBOOK)["item"])
     bruno.pkn("join", team_link(ada))
     wait_for("the handbook to arrive", lambda: holds(bruno, page))
-    wait_for("its text to arrive", lambda: bool(bruno.asked("show", page)["text"]))
+    wait_for("its text to arrive", lambda: bool(bruno.json("show", page)["text"]))
     title("Ada hands over and leaves; Chiara joins later, and finds what Ada wrote")
     ada.pkn("team", "admin", "aero", "Bruno")
     ada.pkn("team", "leave", "aero", "--yes")
-    wait_for("Bruno to take over", lambda: bool(bruno.asked("team", "show", "aero")["owner_left"]))
+    wait_for("Bruno to take over", lambda: bool(bruno.json("team", "show", "aero")["owner_left"]))
     chiara.pkn("join", team_link(bruno))
     wait_for("the handbook to arrive", lambda: holds(chiara, page))
     chiara.pkn("query", "hangar key", "--team", "aero")
@@ -248,7 +192,7 @@ def team_link(admin: Person) -> str:
 
 def holds(person: Person, item: str) -> bool:
     """Tell whether an item, given by its id or short reference, is among a person's newest."""
-    items = person.asked("list")["items"]
+    items = person.json("list")["items"]
     return isinstance(items, list) and any(item in listed["item"] for listed in items)
 
 
@@ -267,44 +211,27 @@ def files_with(person: Person, words: bytes) -> list[str]:
 
 
 def title(text: str) -> None:
-    print(f"{_BOLD}== {text}{_END}\n")
-
-
-def wait_for(what: str, happened: Callable[[], bool]) -> None:
-    """Ask again until it is so; the commands themselves take the time between."""
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while not happened():
-        if time.monotonic() > deadline:
-            raise DemoFailed(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}")
+    print(bold(f"== {text}"), end="\n\n", flush=True)
 
 
 def online(person: Person) -> set[object]:
     """The names of those who are connected; others on this machine's loopback may be among them."""
-    peers = person.asked("peers")["peers"]
+    peers = person.json("peers")["peers"]
     return {peer["name"] for peer in peers if peer["state"] == "online"} if isinstance(peers, list) else set()
 
 
 def held_authors(person: Person) -> int:
-    people = person.asked("people")["people"]
+    people = person.json("people")["people"]
     return sum(one["items"] >= 19 for one in people) if isinstance(people, list) else 0
 
 
 def hits(person: Person, query: str) -> list[dict[str, object]]:
-    found = person.asked("query", query)["hits"]
+    found = person.json("query", query)["hits"]
     return found if isinstance(found, list) else []
 
 
 def authors(person: Person, query: str) -> set[object]:
     return {hit["author"] for hit in hits(person, query)}
-
-
-def _quoted(word: str) -> str:
-    shown = word.removeprefix("bafyrei")[:10] if word.startswith("bafyrei") else word
-    if word.startswith("PKN"):
-        shown = word[:12] + "…"
-    if "/gardens/" in word:
-        shown = "gardens/" + word.rpartition("/")[2]
-    return f"'{shown}'" if " " in shown else shown
 
 
 if __name__ == "__main__":

@@ -24,6 +24,7 @@ def _table(section: str, *rows: tuple[str, str]) -> dict[str, Entry]:
 COMMANDS: dict[str, Entry] = {
     **_table(
         "Your daemon",
+        ("demo", "See a small network at work, on this machine alone."),
         ("up", "Start your daemon in the background."),
         ("down", "Stop your daemon."),
         ("restart", "Stop your daemon, and start it again."),
@@ -104,7 +105,7 @@ COMMANDS: dict[str, Entry] = {
     ),
 }
 
-TOUR = ("up", "peers", "trust", "connect", "publish", "query", "show")
+TOUR = ("demo", "up", "peers", "trust", "connect", "publish", "query", "show")
 EVERYDAY = ("web", "invite", "join", "import", "edit", "news")
 """`pkn --help` lists the commands of the README's tour first, and then these."""
 

@@ -91,9 +91,10 @@ class Colleague(Account):
 @pytest.mark.needs("gio")
 @pytest.mark.needs("desktop-file-validate")
 def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path, desktop):
-    assert LINE in (REPOSITORY / "README.md").read_text("utf-8").splitlines()[:20]
+    assert LINE in (REPOSITORY / "README.md").read_text("utf-8").splitlines()[:30]
     zoe = Colleague(tmp_path, desktop.environment["DBUS_SESSION_BUS_ADDRESS"])
     try:
+        _sees_the_demo(zoe)
         _installs(zoe)
         _joins_and_is_notified(zoe, Node("Anna", tmp_path), desktop)
         _survives_failed_updates(zoe)
@@ -101,6 +102,14 @@ def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path, desktop):
         _uninstalls(zoe)
     finally:
         stop(App(str(zoe.home)))
+
+
+def _sees_the_demo(zoe):
+    before = set(zoe.user.rglob("*"))
+    assert "through Chiara" in zoe.types(f"mkdir tmp; TMPDIR=$PWD/tmp {LINE} --demo")
+    left = {path.relative_to(zoe.user).parts[0] for path in set(zoe.user.rglob("*")) - before}
+    assert left <= {".cache", ".npm"}
+    assert [path for path in (zoe.download / "tmp").iterdir() if path.name.startswith("pkn")] == []
 
 
 def _installs(zoe):
@@ -151,7 +160,7 @@ def _survives_failed_updates(zoe):
 def _updates(zoe):
     zoe.pkn("down; pkn up --listen 127.0.0.2:0")
     with zoe.with_changed("pyproject.toml", "^version = .*", 'version = "99.0.0"'):
-        zoe.types(LINE)
+        assert re.search(r"pkn is updated from \S+ to 99\.0\.0", zoe.types(LINE))
     assert "aero" in zoe.sees()[1]
     status = json.loads(zoe.pkn("status --json"))
     assert status["version"] == "99.0.0" and status["listen"][0].startswith("127.0.0.2:") and zoe.has("mcp")
@@ -166,7 +175,8 @@ def _uninstalls(zoe):
     [unit] = zoe.user.glob(".config/systemd/user/*.service")
     assert "/uv/tools/pknd/bin/python" in unit.read_text("utf-8")
     shutil.copy(REPOSITORY / "start.py", zoe.download)
-    zoe.types(f"{LINE} --uninstall")
+    said = zoe.types(f"{LINE} --uninstall")
+    assert str(zoe.home) in said and "uv cache clean" in said
     assert daemon_process(zoe.home) is None and (zoe.home / "pkn.db").exists()
     assert not unit.exists() and not zoe.entry.exists()
     assert [*zoe.tools.glob("pkn*"), *zoe.user.glob(".local/bin/pkn*")] == []

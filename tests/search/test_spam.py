@@ -17,6 +17,7 @@ import pytest
 from bench.documents import Collection, collection, is_there
 from bench.payloads import text_payload
 from bench.relevance import ndcg
+from pkn_cli.demo.people import GARDENS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
@@ -34,7 +35,6 @@ from tests.support.sizes import sizes
 
 pytestmark = pytest.mark.slow
 
-GARDENS = Path(__file__).resolve().parents[2] / "demo" / "gardens"
 ME, FRIEND, STRANGER = Person("me"), Person("friend"), Person("stranger")
 NEAR: Mapping[AuthorId, int] = {ME.author: 0, FRIEND.author: 1}
 

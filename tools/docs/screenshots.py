@@ -5,17 +5,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import io
 import os
 import shutil
 import sys
-import tempfile
 from pathlib import Path
 
-from demo.run import GARDENS, PEOPLE, Person, wait_for
 from PIL import Image
 from playwright.sync_api import Page, sync_playwright
+
+from pkn_cli.demo.people import Person, invented, wait_for
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
 WIDTH = 1280
@@ -25,26 +24,18 @@ _QUIET = ("--disable-background-networking", "--disable-component-update", "--di
 
 
 def main() -> int:
-    folder = Path(tempfile.mkdtemp(prefix="pkn-screenshots-"))
-    people = [Person(name, folder) for name in PEOPLE[:3]]
-    try:
-        with contextlib.redirect_stdout(io.StringIO()):
-            prepare(*people)
-        take(str(people[0].asked("web", "--no-browser")["url"]))
-    finally:
-        for person in people:
-            person.pkn("down", show=False, may_fail=True)
-        shutil.rmtree(folder, ignore_errors=True)
+    with invented("Ada", "Bruno", "Chiara", on_step=lambda _: None) as people:
+        prepare(*people)
+        take(people[0].json("web", "--no-browser")["url"])
     return 0
 
 
 def prepare(ada: Person, bruno: Person, chiara: Person) -> None:
     """Start three daemons, and let them work on one handbook."""
     for person in (ada, bruno, chiara):
-        person.pkn("up", "--name", person.name, "--listen", "127.0.0.1:0", "--no-mdns")
-    ada.pkn("config", "set", "notifications", "false")
+        person.start()
     bruno.pkn("team", "new", "aero")
-    bruno.pkn("import", str(GARDENS.parent / "handbook"), "--to", "aero", "--kind", "page", "--yes")
+    bruno.pkn("import", str(FOLDER.parent / "demo" / "handbook"), "--to", "aero", "--kind", "page", "--yes")
     link = bruno.pkn("invite", "--team", "aero").strip()
     for person in (ada, chiara):
         person.pkn("join", link)

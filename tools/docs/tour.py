@@ -20,6 +20,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from pkn_cli.demo.people import GARDENS
+
 ROOT = Path(__file__).resolve().parents[2]
 PKN = Path(sys.executable).with_name("pkn")
 BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
@@ -82,7 +84,7 @@ STEPS = (
         text="Anna starts her daemon and imports a folder of notes. Then she publishes a page, a text that "
         "others may edit.",
     ),
-    Step("anna", "pkn import demo/gardens/ada --yes"),
+    Step("anna", "pkn import cli/pkn_cli/demo/gardens/ada --yes"),
     Step("anna", "cat sourdough.md"),
     Step("anna", "pkn publish sourdough.md --kind page --to public"),
     Step(
@@ -145,7 +147,7 @@ class Tour:
         self.folder = folder
         self.names: dict[str, str] = {}
         (folder / "sourdough.md").write_text(PAGE_OF_ANNA, encoding="utf-8")
-        shutil.copytree(ROOT / "demo" / "gardens", folder / "demo" / "gardens")
+        shutil.copytree(GARDENS, folder / "cli" / "pkn_cli" / "demo" / "gardens")
         for who in PEOPLE:
             (folder / f"home-{who}").mkdir(mode=0o700)
             (folder / f"home-{who}" / "config.toml").write_text('listen = "127.0.0.1:0"\n', encoding="utf-8")

@@ -1,16 +1,22 @@
-"""The demo runs to its end, takes a folder along, and leaves nothing behind."""
+"""Both demos run to their end, and leave nothing behind. The long one takes a folder along."""
 
 from __future__ import annotations
 
 import os
+import re
+import select
 import signal
+import socket
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from subprocess import PIPE
 
 import psutil
 import pytest
+
+from tests.support.harness import wait_for
 
 DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
@@ -65,6 +71,80 @@ def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.CompletedProcess(command, demo.returncode, *printed)
 
 
+def daemons_in(folder: Path) -> list[psutil.Process]:
+    processes = psutil.process_iter(["cmdline"])
+    return [process for process in processes if str(folder) in " ".join(process.info["cmdline"] or ())]
+
+
+def assert_nothing_is_left(temporary: Path) -> None:
+    assert list(temporary.iterdir()) == []
+    assert daemons_in(temporary) == []
+
+
+@contextmanager
+def short_demo(temporary: Path, *words: str, **streams):
+    """Start `pkn demo` for a user whose own home does not exist yet."""
+    environment = os.environ | {"TMPDIR": str(temporary), "PKN_HOME": str(temporary / "real")}
+    command = [sys.executable, "-m", "pkn_cli", "demo", *words]
+    with subprocess.Popen(command, env=environment | {"BROWSER": "true"}, text=True, **streams) as demo:
+        try:
+            yield demo
+            demo.wait(MOST_SECONDS)
+        finally:
+            demo.terminate()
+    assert_nothing_is_left(temporary)
+
+
+def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Path) -> None:
+    with short_demo(tmp_path, stdout=PIPE) as demo:
+        shown = demo.communicate(timeout=MOST_SECONDS)[0]
+    assert demo.returncode == 0 and len(shown.splitlines()) <= 24
+    _, peers, published, received, far = shown.split(" $ pkn ")
+    assert peers.count("trusted  online") == 2
+    assert "to trusted: 1 person" in published
+    assert "windsock" in received and "Ada" in received
+    assert "How a dandelion flies" in far and "~Bruno (claimed) · through Chiara" in far
+
+
+@pytest.mark.slow
+@pytest.mark.needs("posix")
+def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path: Path) -> None:
+    master, slave = os.openpty()
+    with short_demo(tmp_path, "--web", stdin=slave, stdout=slave, stderr=slave) as demo:
+        os.close(slave)
+        shown = read_until(master, "demo> ")
+        assert "In another terminal" in shown and ":7868/" not in shown
+        connections = [
+            connection for daemon in daemons_in(tmp_path) for connection in daemon.net_connections()
+        ]
+        assert {connection.laddr.ip for connection in connections} == {"127.0.0.1"}
+        assert {connection.type for connection in connections} == {socket.SOCK_STREAM}
+        os.write(master, b"bruno query nail varnish\n")
+        assert "A sourdough that travels" in read_until(master, "results? in")
+        os.write(master, b"dora list\n")
+        read_until(master, "Begin with one of ada, chiara, bruno")
+        demo.send_signal(signal.SIGHUP)
+        read_until(master, "folder is deleted")
+    os.close(master)
+
+
+def read_until(terminal: int, pattern: str) -> str:
+    shown = b""
+    while not re.search(pattern.encode(), shown):
+        assert select.select([terminal], [], [], MOST_SECONDS)[0], shown
+        shown += os.read(terminal, 65536)
+    return shown.decode(errors="replace")
+
+
+@pytest.mark.slow
+@pytest.mark.needs("posix")
+def test_ctrl_c_during_the_start_leaves_nothing(tmp_path: Path) -> None:
+    with short_demo(tmp_path) as demo:
+        wait_for("the first daemon", lambda: bool(daemons_in(tmp_path)))
+        demo.send_signal(signal.SIGINT)
+    assert demo.returncode != 0
+
+
 @pytest.mark.slow
 def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -> None:
     temporary, notes = tmp_path / "t", tmp_path / "my notes"
@@ -88,13 +168,7 @@ def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -
     by_ada, _, by_chiara = steps["Bruno's note on the kingfisher is for those"].partition("Chiara $")
     assert "Where the kingfisher nests" in by_ada
     assert "Where the kingfisher nests" not in by_chiara
-    assert list(temporary.iterdir()) == []
-    left = [
-        process.pid
-        for process in psutil.process_iter(["cmdline"])
-        if any(str(temporary) in word for word in process.info["cmdline"] or ())
-    ]
-    assert left == []
+    assert_nothing_is_left(temporary)
 
 
 def test_a_folder_that_is_not_there_is_said_before_anything_begins(tmp_path: Path) -> None:

@@ -1,0 +1,1 @@
+"""`pkn demo`: invented people with real daemons in a temporary folder. `gardens/` has their notes."""

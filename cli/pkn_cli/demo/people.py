@@ -1,0 +1,186 @@
+"""The invented people of a demo. Each has a home in a temporary folder, and types real commands."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+
+from pkn_cli.context import App
+from pkn_cli.demo.signals import interruptible, uninterrupted
+from pkn_cli.failures import Failure
+from pkn_cli.output.references import item_ref
+from pkn_cli.output.terminal import bold
+from pkn_cli.service.manager import installed
+from pkn_cli.starting import stop_patiently
+from pkn_system import system
+
+GARDENS = Path(__file__).with_name("gardens")
+DEADLINE_SECONDS = 60.0
+"""Time for a record to arrive, on a very busy machine."""
+_COMMAND_SECONDS = 600.0
+_PAUSE_SECONDS = 0.05
+_LOG_LINES = 20
+_SHOWN_LINK_CHARS = 12
+# In a file, so that they also hold after a restart. The browser's cookie is named after the port, so the
+# usual port would sign the user out of their real pkn.
+_SETTINGS = """listen = "127.0.0.1:0"
+mdns = {mdns}
+open_port = false
+notifications = false
+web_port = "any"
+"""
+
+
+class DemoFailed(Failure):
+    """A step did not show what it should."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__("demo-failed", f"the demo failed: {message}", "please report this line")
+
+
+class Step(NamedTuple):
+    """A command that the demo shows. `output` is its result, and `notes` its advice on standard error."""
+
+    person: str
+    command: str
+    output: str
+    notes: str
+
+
+def print_step(step: Step) -> None:
+    click.echo(bold(f"{step.person} $ {step.command}"))
+    for line in (step.output + step.notes).splitlines():
+        click.echo(f"    {line}")
+    click.echo()
+
+
+class Person:
+    """An invented person. `on_step` gets each command that is to be shown."""
+
+    def __init__(self, name: str, folder: Path, *, mdns: bool, on_step: Callable[[Step], None]) -> None:
+        self.name = name
+        self.home = folder / name.lower()
+        self.program = [sys.executable, "-P", "-m", "pkn_cli"]
+        self.environment = {**os.environ, "PKN_HOME": str(self.home)}
+        self._on_step = on_step
+        self.home.mkdir(mode=0o700)
+        (self.home / "config.toml").write_text(_SETTINGS.format(mdns=str(mdns).lower()), "utf-8")
+
+    def start(self, *options: str, show: bool = True) -> None:
+        # An interrupted start could leave a daemon that nobody can stop yet.
+        with uninterrupted():
+            self.pkn("up", "--name", self.name, *options, show=show)
+
+    def stop(self) -> None:
+        """Stop the daemon, and remove what it has outside its home."""
+        stop_patiently(App(str(self.home)))
+        if service := installed(self.home):
+            service.remove()
+        socket_folder = system.control_path(self.home).parent
+        if socket_folder != self.home:
+            shutil.rmtree(socket_folder, ignore_errors=True)
+
+    def import_garden(self, *, show: bool = True) -> None:
+        # A copy, since the ignore file of a virtual environment leaves out all that lies in it.
+        garden = self.home.parent / "gardens" / self.name.lower()
+        shutil.copytree(GARDENS / garden.name, garden, copy_function=shutil.copyfile)
+        garden.chmod(0o700)
+        self.pkn("import", str(garden), "--yes", show=show)
+
+    def pkn(self, *words: str, text: str = "", show: bool = True, may_fail: bool = False) -> str:
+        """Run a command with `text` on standard input, and return its standard output.
+
+        Raises:
+            DemoFailed: it failed, and not `may_fail`.
+        """
+        status, output, errors = self._run(words, text)
+        if status != 0 and not may_fail:
+            raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
+        if show:
+            command = " ".join(["pkn", *map(self._shortened, words)])
+            self._on_step(Step(self.name, command, output, errors))
+        return output
+
+    def json(self, *words: str, text: str = "") -> dict[str, Any]:
+        """Return the JSON of a command, without showing it."""
+        document: dict[str, Any] = json.loads(self.pkn(*words, "--json", text=text, show=False))
+        return document
+
+    def trust(self, other: Person) -> None:
+        self.pkn("trust", other.json("id")["id"], other.name, "--yes", show=False)
+
+    def log_tail(self) -> str:
+        log = self.home / "pknd.log"
+        lines = log.read_text("utf-8", "replace").splitlines() if log.exists() else []
+        return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_LINES:]])
+
+    def _run(self, words: Sequence[str], text: str) -> tuple[int, str, str]:
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        # Apart, so that Ctrl-C reaches only the demo, which decides when a command may end.
+        with system.start_apart([*self.program, *words], environment=self.environment, **pipes) as process:
+            try:
+                output, errors = process.communicate(text.encode(), timeout=_COMMAND_SECONDS)
+            except subprocess.TimeoutExpired:
+                raise DemoFailed(f"{self.name}: pkn {' '.join(words)} did not end") from None
+            finally:
+                process.kill()
+                process.wait()
+        return process.returncode, output.decode("utf-8", "replace"), errors.decode("utf-8", "replace")
+
+    def _shortened(self, word: str) -> str:
+        """Write a word as the person would type it."""
+        if word.startswith("PKN"):
+            return word[:_SHOWN_LINK_CHARS] + "…"
+        return system.shell_word(item_ref(word.removeprefix(f"{self.home.parent}{os.sep}")))
+
+
+@contextmanager
+def invented(
+    *names: str, mdns: bool = False, on_step: Callable[[Step], None] = print_step
+) -> Iterator[list[Person]]:
+    """Make a home for each name. At the end, also after Ctrl-C, stop the daemons and delete the homes."""
+    people: list[Person] = []
+    with interruptible():
+        folder = Path(tempfile.mkdtemp(prefix="pkn-demo-")).resolve()
+        try:
+            people.extend(Person(name, folder, mdns=mdns, on_step=on_step) for name in names)
+            yield people
+        except DemoFailed:
+            for person in people:
+                click.echo(person.log_tail(), err=True)
+            raise
+        finally:
+            with uninterrupted():
+                together(people, Person.stop)
+                shutil.rmtree(folder, ignore_errors=True)
+
+
+def together(people: Sequence[Person], action: Callable[[Person], object]) -> None:
+    """Let all people do the same at once, and wait for the last of them."""
+    with uninterrupted(), ThreadPoolExecutor(max(len(people), 1)) as pool:
+        list(pool.map(action, people))
+
+
+def wait_for(what: str, happened: Callable[[], bool]) -> None:
+    """Ask again until it is so.
+
+    Raises:
+        DemoFailed: the deadline has passed.
+    """
+    deadline = time.monotonic() + DEADLINE_SECONDS  # noqa: TID251
+    while not happened():
+        if time.monotonic() > deadline:  # noqa: TID251
+            raise DemoFailed(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}")
+        time.sleep(_PAUSE_SECONDS)

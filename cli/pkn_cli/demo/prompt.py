@@ -1,0 +1,47 @@
+"""The prompt at which the user types commands as the demo's people."""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+
+import click
+
+from pkn_cli.demo.people import Person
+from pkn_cli.demo.signals import uninterrupted
+
+_LEAVING = ("exit", "quit", "q")
+
+
+def run_prompt(people: Sequence[Person]) -> None:
+    """Run each typed line as the person whom it names first, until the user leaves."""
+    with suppress(ImportError):  # It gives the line a history. Windows' console has its own.
+        import readline  # noqa: F401
+
+    while True:
+        try:
+            words = shlex.split(input("demo> "))
+        except EOFError:
+            click.echo()
+            return
+        except ValueError:
+            click.echo("A quote is not closed. Type the line again.")
+            continue
+        if words and words[0] in _LEAVING:
+            return
+        if words:
+            _run_line(people, words)
+
+
+def _run_line(people: Sequence[Person], words: list[str]) -> None:
+    by_name = {person.name.lower(): person for person in people}
+    person = by_name.get(words[0].lower())
+    if person is None:
+        click.echo(f"Begin with one of {', '.join(by_name)} in place of pkn, as in: ada list")
+        return
+    arguments = words[2:] if words[1:2] == ["pkn"] else words[1:]
+    # Ctrl-C reaches the command itself, and then ends only that.
+    with suppress(KeyboardInterrupt), uninterrupted():
+        subprocess.run([*person.program, *arguments], env=person.environment, check=False)
