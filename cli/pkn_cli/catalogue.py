@@ -54,6 +54,7 @@ COMMANDS: dict[str, Entry] = {
         "Discuss",
         ("comment", "Comment on an item, or reply to a comment."),
         ("answer", "Answer a question."),
+        ("questions", "List the questions that wait; close or skip one."),
         ("rate", "Rate an item from 1 to 5."),
         ("tag", "Tag an item, yours or another person's."),
         ("share", "Share a public item with your readers."),

@@ -17,8 +17,10 @@ from pkn_protocol.control.comments import COMMENT
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ITEM, Comment, ItemDetail, ShowOptions
 from pkn_protocol.control.kinds import Trust
+from pkn_protocol.control.questions import KEEP, KeepRequest
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
 from pkn_protocol.control.routes import Route
+from pkn_protocol.control.verdicts import SOLVED
 
 _T = TypeVar("_T")
 _NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
@@ -27,7 +29,7 @@ onward_option = click.option(
     "--onward/--no-onward",
     default=None,
     help="For a question or answer that a friend passed on: let the other side have your words and name "
-    "(default: ask on a terminal, else no).",
+    "(default: ask on a terminal, where Enter means yes; else no).",
 )
 
 
@@ -56,16 +58,45 @@ def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
         return False
     parent = comment_named(app, reply_to or item)
     if parent and parent.reply_readers:
-        return click.confirm(harmless(f"May {parent.reply_readers} read your reply and your name?"), err=True)
+        return _confirm(f"May {parent.reply_readers} read your reply and your name?")
     if parent and not reply_to:
         return False
     question = _present(app, item)
     if (passing := question.passing) is None or passing.asker is None or question.trust is Trust.SELF:
         return False
-    click.echo(harmless(f"{question.author_name} asks this for {passing.asker}."), err=True)
-    return click.confirm(
-        harmless(f"May {passing.readers_in_words} read your answer and your name?"), err=True
-    )
+    if passing.problem:
+        app.note(harmless(f"{passing.asker} will not get it: {passing.problem}"))
+        return False
+    click.echo(harmless(f"{passing.asker} asks this, through {question.author_name}."), err=True)
+    return _confirm(f"May {passing.readers_in_words} read your answer and your name?")
+
+
+def _confirm(question: str) -> bool:
+    return click.confirm(harmless(question), default=True, err=True)
+
+
+def write_solution(
+    app: App,
+    item: str,
+    words: tuple[str, ...],
+    *,
+    reply_to: str | None,
+    onward: bool | None,
+    keep: bool | None,
+) -> None:
+    """Mark an answer as the solution. On a terminal, offer to keep its note if its writer allows that."""
+    answer = reply_to or item
+    if keep is None and not app.json and can_ask():
+        note = (comment := comment_named(app, answer)) and comment.note
+        if note and note.can_keep:
+            keep = _confirm(f'Keep the note "{note.title}" for the readers of your question?')
+    if not keep:
+        write_mark(app, item, words, SOLVED, reply_to=reply_to, onward=onward)
+        return
+    onward = _ask_onward(app, item, reply_to) if onward is None else onward
+    request = KeepRequest(text_given(words, "text") if words else "", onward)
+    remark = app.answer(KEEP.of(answer), request)
+    print_remark(app, remark, SOLVED if remark.kind == "comment" else "kept")
 
 
 def write_mark(

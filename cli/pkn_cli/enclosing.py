@@ -16,6 +16,7 @@ from pkn_protocol.control.enclosures import (
     INTRODUCE,
     PREVIEW_ENCLOSURE,
     EncloseRequest,
+    EnclosurePreview,
     IntroduceRequest,
     PreviewRequest,
 )
@@ -24,7 +25,14 @@ from pkn_protocol.control.remarks import Remark
 
 
 def answer_with_note(
-    app: App, item: str, words: tuple[str, ...], wanted: PreviewRequest, *, edit: bool, yes: bool
+    app: App,
+    item: str,
+    words: tuple[str, ...],
+    wanted: PreviewRequest,
+    *,
+    edit: bool,
+    for_readers: bool | None,
+    yes: bool,
 ) -> None:
     text = text_given(words, "text") if words else ""
     preview = app.client.call(PREVIEW_ENCLOSURE.of(item), wanted)
@@ -35,15 +43,34 @@ def answer_with_note(
         left_out += preview.left_out
     lines = [] if yes else [*(f"  | {line}" for line in preview.text.expandtabs(4).split("\n")), ""]
     lines += (file.fate_in_words for file in preview.pictures)
-    for line in (*lines, *left_out, preview.readers_in_words):
+    for line in (*lines, *left_out):
         click.echo(harmless(line), err=True)
+    if for_readers is None and preview.choices and not yes and can_ask():
+        for_readers = _choose_readers(preview)
+    elif for_readers and preview.choices:
+        click.echo(harmless(preview.for_readers_notice), err=True)
+    elif for_readers:
+        problem = "--for-readers is only for a question to a team or to trusted people, so nothing was sent"
+        raise Failure(ErrorCode.CONFLICT, problem, "leave it out")
+    click.echo(harmless(preview.answer_in_words if for_readers else preview.readers_in_words), err=True)
+    if for_readers is None and preview.choices and not yes:
+        click.echo("With --for-readers, the asker may keep it for all who read the question.", err=True)
     if not yes:
         if not can_ask():
             raise Failure(
                 ErrorCode.UNCONFIRMED, "this was the preview, and nothing was sent", "to send it, add --yes"
             )
         confirm("Send this copy?", otherwise="nothing was sent")
-    print_remark(app, app.answer(ENCLOSE.of(preview.about), EncloseRequest(preview.text, text)), "answer")
+    request = EncloseRequest(preview.text, text, for_readers=bool(for_readers))
+    print_remark(app, app.answer(ENCLOSE.of(preview.about), request), "answer")
+
+
+def _choose_readers(preview: EnclosurePreview) -> bool:
+    """Ask whom the note is for. Enter chooses neither."""
+    for_all, for_asker = preview.choices
+    click.echo(harmless(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
+    click.echo(harmless(f"2  {for_asker}."), err=True)
+    return bool(click.prompt("Who is it for?", type=click.Choice(["1", "2"]), err=True) == "1")
 
 
 def introduce(app: App, item: str, words: tuple[str, ...], *, yes: bool) -> None:

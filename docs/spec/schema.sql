@@ -838,12 +838,16 @@ CREATE TABLE record (
     sets_trash INTEGER NOT NULL DEFAULT 0,
     dated INTEGER,
     has_feed INTEGER NOT NULL DEFAULT 0,
-    feed_url TEXT
+    feed_url TEXT,
+    is_enclosure INTEGER NOT NULL DEFAULT 0,
+    brings BLOB
 );
 CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND shown;
 CREATE INDEX record_author ON record(author, time);
+CREATE INDEX record_brings ON record(brings) WHERE brings NOT NULL;
 CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)
     WHERE kind = 'comment' AND shown;
+CREATE INDEX record_derived ON record(kind, author) WHERE is_enclosure OR is_derived;
 CREATE INDEX record_download ON record(author) WHERE kind = 'file' AND expires NOT NULL;
 CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL;
 CREATE INDEX record_feed ON record(feed_url) WHERE feed_url IS NOT NULL;

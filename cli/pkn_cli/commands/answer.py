@@ -25,6 +25,12 @@ from pkn_protocol.control.enclosures import PreviewRequest
 @click.option("--with", "note", metavar="NOTE", help="Send the asker a copy of your note, after a preview.")
 @click.option("--section", metavar="WORDS", help="Send only its section with this heading or these words.")
 @click.option("--edit", is_flag=True, help="Change the copy in your editor first.")
+@click.option(
+    "--for-readers/--no-for-readers",
+    default=None,
+    help="Let the asker keep the copy for all who read the question, also later "
+    "(default: ask on a terminal, else no).",
+)
 @click.option("--yes", is_flag=True, help="Send the copy without asking.")
 def answer(
     app: App,
@@ -34,6 +40,7 @@ def answer(
     note: str | None,
     section: str | None,
     edit: bool,
+    for_readers: bool | None,
     yes: bool,
 ) -> None:
     """Answer a question.
@@ -44,13 +51,18 @@ def answer(
     TEXT is the answer, or - for standard input. Without TEXT your editor opens.
 
     A note goes with its pictures, even a private one, and needs no TEXT. Only the asker can read the copy,
-    and the friend who passed the question on. Deleting your answer deletes the copy.
+    and the friend who passed the question on, unless you add --for-readers. Deleting your answer deletes the
+    copy.
     """
     if note is None and (section or edit):
         raise click.UsageError("--section and --edit need --with")
+    if note is None and for_readers:
+        raise click.UsageError("--for-readers needs --with")
     if note is not None and onward is False:
         raise click.UsageError("--with sends the note to the asker, so it cannot be used with --no-onward")
     if note is None:
         write_comment(app, question, text, answer=True, onward=onward)
     else:
-        answer_with_note(app, question, text, PreviewRequest(note, section), edit=edit, yes=yes)
+        answer_with_note(
+            app, question, text, PreviewRequest(note, section), edit=edit, for_readers=for_readers, yes=yes
+        )

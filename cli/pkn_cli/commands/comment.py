@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.commands.signoff import comment_options, run_comment_options
-from pkn_cli.commenting import onward_option, write_comment, write_mark
+from pkn_cli.commenting import onward_option, write_comment, write_mark, write_solution
 from pkn_cli.context import App
 from pkn_cli.enclosing import introduce
 from pkn_protocol.control.comments import REOPENED, RESOLVED
@@ -25,6 +25,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
         "pkn comment h2kq7xmv3a --quote 'at 20 °C or more' 'The air or the mould?'",
         "pkn comment k5wd3nqz7e --resolve",
         "pkn comment k5wd3nqz7e --solved",
+        "pkn comment k5wd3nqz7e --solved --keep",
     ],
 )
 @click.argument("item")
@@ -39,6 +40,12 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 @click.option("--still-true", is_flag=True, help="Confirm this version of the item.")
 @click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
 @click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
+@click.option(
+    "--keep/--no-keep",
+    default=None,
+    help="With --solved: keep the answer's note for the readers of your question, if its writer allows it "
+    "(default: ask on a terminal, else no).",
+)
 @onward_option
 @click.option(
     "--introduce",
@@ -60,6 +67,7 @@ def comment(
     still_true: bool,
     out_of_date: bool,
     solved: bool,
+    keep: bool | None,
     onward: bool | None,
     introduces: bool,
     yes: bool,
@@ -87,14 +95,18 @@ def comment(
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
     if occurrence is not None and quote is None:
         raise click.UsageError("--occurrence needs --quote")
+    if keep and not solved:
+        raise click.UsageError("--keep needs --solved")
     if run_comment_options(item, text, signing, has_others=bool(marks or reply_to)):
         return
     if introduces:
         if onward is False:
             raise click.UsageError("--introduce and --no-onward cannot be used together")
         introduce(app, reply_to or item, text, yes=yes)
+    elif solved:
+        write_solution(app, item, text, reply_to=reply_to, onward=onward, keep=keep)
     elif marks and quote is None:
         mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
-        write_mark(app, item, text, mark, reply_to=reply_to, onward=onward if solved else False)
+        write_mark(app, item, text, mark, reply_to=reply_to, onward=False)
     else:
         write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence, onward=onward)

@@ -10,6 +10,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
@@ -17,7 +18,7 @@ from pkn_cli.output.sign_offs import print_record
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, columns
 from pkn_protocol.control.items import HISTORY, ITEM, MOST_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
-from pkn_protocol.control.pages import DROP_HISTORY
+from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
 from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 
@@ -104,6 +105,9 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
         if shown.admin and shown.sign_offs is not None and shown.sign_offs.is_on_record:
             export = typed("export signatures ITEM@N FILE")
             app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
+        if shown.conversation is not None:
+            for warning in app.client.call(PLAN_DROP.of(item)).warnings:
+                app.note(harmless(warning))
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
         dropped = app.result(DROP_HISTORY.reply, with_deliveries(app, app.client.json(DROP_HISTORY.of(item))))

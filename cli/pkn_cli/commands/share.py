@@ -36,7 +36,8 @@ def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
 
     A question can be passed on to a friend, a colleague or a team, if its asker has allowed that.
     They get its words and the asker's name. If they agree, this machine copies their answer to the question,
-    as your comment. For a sealed question --onward is implied.
+    under their name. The asker sees that you passed it on, but not to whom.
+    For a sealed question --onward is implied.
 
     An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """

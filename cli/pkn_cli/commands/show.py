@@ -108,9 +108,8 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     if detail.spoken and detail.media_type == "text/plain":
         # A pipe gets a transcript as it was written.
         detail = replace(detail, text=None) if columns() else replace(detail, spoken=())
-    print_lines(
-        detail_lines(replace(detail, text=None) if source else detail, every=every, every_link=bool(page))
-    )
+    shown = replace(detail, text=None) if source else detail
+    print_lines(detail_lines(shown, every=every, every_link=bool(page), notes=_note_texts(app, detail)))
     if detail.audience not in _NO_CIRCLES and not _is_missing(detail):
         note_shown(app, detail.item, detail.shown or (detail.id,))
     _note_pages(app, detail, here.page)
@@ -180,3 +179,10 @@ def _fetch(app: App, item: str, seconds: float) -> None:
             line.close()
             if failure.code != _LOST:
                 app.note(failure.message)
+
+
+def _note_texts(app: App, question: ItemDetail) -> dict[str, str]:
+    """Read the notes that came with a question's answers, as far as they are on this machine."""
+    ids = [] if app.json else [comment.note.id for comment in question.comments if comment.note]
+    notes = {note: app.client.call(ITEM.of(note), ShowOptions(fetch=False)) for note in filter(None, ids)}
+    return {note: detail.text for note, detail in notes.items() if detail.text}

@@ -6,7 +6,7 @@ Threads of comments and answers have the nearest people first. Comments by stran
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from pkn_cli.context import typed
 from pkn_cli.output.amounts import ago, count, date, moment, size
@@ -22,7 +22,7 @@ from pkn_cli.output.references import (
     place_of_item,
     version_ref,
 )
-from pkn_cli.output.referrals import conversation_lines, passing_lines
+from pkn_cli.output.referrals import conversation_lines, origin_lines, passing_lines, state_lines, through
 from pkn_cli.output.sign_offs import standing_lines
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
@@ -30,7 +30,7 @@ from pkn_cli.output.texts import text_lines
 from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import clock
-from pkn_protocol.control.comments import CHANGED, GONE
+from pkn_protocol.control.comments import CHANGED, GONE, AnswerNote
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState, TimedParagraph
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
@@ -42,15 +42,18 @@ _INDENT = 2
 _MOST_DEPTH = 5
 _MOST_NAMED = 5
 """People or items that a field names, unless all are asked for."""
+_MAX_NOTE_LINES = 20
 _NAME_COLUMNS = 11
 _MARKDOWN = "text/markdown"
 
 Field = tuple[str, str]
 
 
-def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = False) -> Iterator[str]:
+def detail_lines(
+    item: ItemDetail, *, every: bool = False, every_link: bool = False, notes: Mapping[str, str] | None = None
+) -> Iterator[str]:
     """Lay out an item, with its excerpt where the text is not here. `every` adds what is folded away, and all
-    fields of the item's record."""
+    fields of the item's record. `notes` has the texts of the answers' notes by id."""
     title = title_of(item.title)
     yield from map(bold, _wrapped(title))
     yield from _about(item)
@@ -86,7 +89,9 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
         page = item.page_markdown or item.page_text or item.excerpt
         yield from text_lines(page, markdown=bool(item.page_markdown), title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
-    yield from _thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
+    yield from _thread_lines(
+        item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides, notes=notes or {}
+    )
     fields = [
         *_near_fields(item, every=every, every_link=every or every_link),
         *(_record_fields(item) if every and not is_piped else ()),
@@ -112,7 +117,9 @@ def _about(item: ItemDetail) -> Iterator[str]:
     own = item.trust is Trust.SELF
     parts = [
         reference,
-        after_first_writer(item.begun_by, harmless(item.feed or "") or name_of(item, own=own))
+        after_first_writer(
+            item.begun_by, harmless(item.feed or "") or through(item.speaker, name_of(item, own=own))
+        )
         + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
         "" if own else place_of_item(item)[0],
         ago(item.time) if item.dated is None else date(item.dated),
@@ -134,7 +141,9 @@ def _about(item: ItemDetail) -> Iterator[str]:
     yield from map(dim, others)
     for verdict in item.verdicts:
         yield from _wrapped(verdict_words(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else ""))
-    for line in (*standing_lines(item), *passing_lines(item.passing, reference, own=own)):
+    is_over = item.conversation is not None and item.conversation.state in ("solved", "closed")
+    steps = () if is_over else passing_lines(item.passing, reference, own=own)
+    for line in (*standing_lines(item), *state_lines(item.conversation), *steps, *origin_lines(item.origin)):
         yield from _wrapped(line)
     if item.url:
         yield harmless(item.url)
@@ -189,7 +198,7 @@ def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator
     yield from _rows("shared by", shares, every)
     if item.cut_from is not None:
         yield from _rows("cut from", [_named(item.cut_from)], every)
-    else:
+    elif item.speaker is None:
         yield "cut from", item_ref(item.derived_from) if item.derived_from else ""
     yield from _rows("cuttings", [_named(one) for one in item.cuttings], every)
     yield from _rows("transcript", [_named(one) for one in item.transcripts if one.id != item.item], every)
@@ -266,6 +275,7 @@ def _thread_lines(
     one: str,
     *,
     every: bool,
+    notes: Mapping[str, str],
     verdicts: Sequence[Verdict] = (),
     decides: bool = False,
 ) -> Iterator[str]:
@@ -282,6 +292,7 @@ def _thread_lines(
             yield ""
             indent = min(depth, _MOST_DEPTH) * _INDENT
             yield from _comment_lines(comment, indent, standing(comment, verdicts))
+            yield from _note_lines(comment.note, notes, indent, every=every)
             yield from (" " * indent + dim(line) for line in conversation_lines(comment))
             if decides and comment.suggestion is not None and comment.suggestion.state == "open":
                 yield dim(f"to accept it: {typed()} merge {item_ref(comment.id)}; or add --decline")
@@ -293,8 +304,26 @@ def _thread_lines(
         yield dim(f"{count(len(folded), f'more {one}' if shown else one)}{by}: --all")
 
 
+def _note_lines(
+    note: AnswerNote | None, texts: Mapping[str, str], indent: int, *, every: bool
+) -> Iterator[str]:
+    """Lay out an answer's note inside it, or say why it is missing."""
+    if note is None:
+        return
+    margin = " " * indent
+    if note.id is None:
+        yield from (margin + dim(line) for line in _wrapped(harmless(note.notice)))
+        return
+    text = texts.get(note.id)
+    lines = list(text_lines(text, markdown=True, indent=indent + _INDENT)) if text else [title_of(note.title)]
+    shown = lines if every else lines[:_MAX_NOTE_LINES]
+    yield from (f"{margin}{dim('│')} {line}".rstrip(" ") for line in shown)
+    if more := len(lines) - len(shown):
+        yield margin + dim(f"│ {count(more, 'more line')}")
+
+
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
-    name = name_of(comment, own=comment.own)
+    name = through(comment.speaker, name_of(comment, own=comment.own))
     way = f"through {harmless(comment.through)}" if comment.through else distance_name(comment.distance)
     near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
@@ -302,7 +331,7 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
         *([] if near else [way]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
-        *filter(None, [label]),
+        *filter(None, [harmless(label)]),
         item_ref(comment.id),
     ]
     about = " · ".join(facts)
@@ -317,7 +346,7 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
             yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion
     for line in (
-        text_lines(comment.text, markdown=True, indent=indent)
+        text_lines(comment.own_words, markdown=True, indent=indent)
         if change is None
         else suggestion_lines(change, whole=change.state == "open")
     ):

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pkn_cli.output.amounts import age, ago, date, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import after_first_writer, author_name, item_ref, name_of
+from pkn_cli.output.referrals import through
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -14,7 +15,11 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
-    return harmless(item.feed or "") or author_name(
+    return harmless(item.feed or "") or through(item.speaker, signer_of(item))
+
+
+def signer_of(item: ItemSummary) -> str:
+    return author_name(
         item.author, item.author_name, claimed=item.author_claimed, own=item.trust is Trust.SELF
     )
 

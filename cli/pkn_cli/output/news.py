@@ -7,9 +7,9 @@ import click
 from pkn_cli.context import typed
 from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import author_of, ref_of, title_of, writers_of
+from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
 from pkn_cli.output.references import author_name, chosen_readers, place_of_item
-from pkn_cli.output.referrals import passing_lines
+from pkn_cli.output.referrals import passing_lines, through
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
@@ -74,6 +74,8 @@ def _told(line: NewsLine) -> str:
         feed = harmless(clip(line.feed, _FEED_TITLE))
         return f"{feed}:" if line.count == 1 else f"{feed}: {line.count:,} entries,"
     who, count = _who(line), line.count
+    if line.reason is NewsReason.QUESTION and line.item.speaker and count == 1:
+        return f"{harmless(line.item.speaker)} asks, through {signer_of(line.item)}:"
     if line.event:
         return f"{who} {line.event_words[0]}"
     for_what = harmless(", ".join(line.watches))
@@ -103,8 +105,13 @@ def _is_rated(line: NewsLine) -> bool:
 def _who(line: NewsLine) -> str:
     said = line.by or line.comment or line.shared
     if said is None:
-        return author_of(line.item)
-    return author_name(said.author, said.author_name, claimed=said.author_claimed, own=said.own)
+        speaker, name = line.item.speaker, signer_of(line.item)
+    else:
+        speaker = line.comment.speaker if line.comment and not line.by else None
+        name = author_name(said.author, said.author_name, claimed=said.author_claimed, own=said.own)
+    if speaker and line.count == 1:
+        return f"{through(speaker, name)},"
+    return harmless(line.item.feed) if line.item.feed and said is None else name
 
 
 def _about(line: NewsLine) -> list[str]:

@@ -1,4 +1,4 @@
-"""The lines below a question that came through a friend, or may go on to one."""
+"""The lines that tell a question's state, its way through a friend, and its next steps."""
 
 from __future__ import annotations
 
@@ -8,15 +8,64 @@ from pkn_cli.context import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.comments import Comment
-from pkn_protocol.control.referrals import Passing
+from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
+from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing
+from pkn_protocol.control.summaries import Contributor
+
+
+def through(speaker: str | None, author: str) -> str:
+    """Name the person whose words an author carries, and then that author."""
+    return f"{harmless(speaker)}, through {author}" if speaker else author
+
+
+def state_lines(conversation: Conversation | None) -> Iterator[str]:
+    if conversation is None:
+        return
+    if conversation.state == "closed":
+        yield "closed by its asker"
+    elif conversation.state == "solved":
+        yield harmless(f"solved by {conversation.solved_by}") if conversation.solved_by else "solved"
+    elif conversation.edited_solution and conversation.own:
+        command = typed(f"comment {item_ref(conversation.edited_solution)} --solved")
+        yield f"the solution was edited, which ended your mark; to mark it again: {command}"
+    yield from (harmless(way.words) for way in conversation.progress)
+
+
+def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
+    if origin is None or origin.question is None or origin.comment is None:
+        return
+    yield f"it came with an answer to {item_ref(origin.question)}"
+    if origin.reply_name:
+        onward = " --onward" if origin.carrier and not origin.kept else ""
+        command = typed(f"comment {item_ref(origin.comment)} TEXT{onward}")
+        yield harmless(f"to reply to {origin.reply_name}: {command}")
+
+
+def next_command(question: Question) -> str:
+    """Return the command for the next step of a listed question, with its purpose."""
+    reference, passing = item_ref(question.item), question.passing or Passing()
+    if question.act == SEND_NOTE and passing.notes:
+        return f"to see what would go: {typed(f'answer {reference} --with {item_ref(passing.notes[0].id)}')}"
+    if question.act == PASS_ON and passing.may_know:
+        return f"to pass it on: {typed(f'share {reference} {_to(passing.may_know[0])} --onward')}"
+    if question.act == ANSWER:
+        onward = " --onward" if question.carrier else ""
+        return f"to answer: {typed(f'answer {reference}{onward}')}"
+    return f"to read: {typed(f'show {reference}')}" if question.act == READ else ""
+
+
+def _to(person: Contributor) -> str:
+    name = person.author_name
+    return f"--to {name if name.isalpha() and not person.author_claimed else person.author}"
 
 
 def passing_lines(passing: Passing | None, reference: str, *, own: bool = False) -> Iterator[str]:
     if passing is None:
         return
-    if passing.asker is not None:
-        way = f"; to answer {passing.readers_in_words}: {typed(f'answer {reference} --onward')}"
-        yield harmless(f"asked for {passing.asker}{'' if own else way}")
+    if passing.problem:
+        yield harmless(f"{passing.asker} gets no more answers: {passing.problem}")
+    elif passing.asker is not None and not own:
+        yield harmless(f"to answer {passing.readers_in_words}: {typed(f'answer {reference} --onward')}")
     for note in passing.notes:
         way = f"; to see what would go: {typed(f'answer {reference} --with {item_ref(note.id)}')}"
         yield harmless(f'your note "{note.title}" may answer it{way if passing.takes_notes else ""}')
@@ -27,14 +76,15 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     elif passing.allowed and not passing.may_know:
         yield f"to pass it on to {passing.reach_in_words}: {typed(f'share {reference} --to NAME --onward')}"
     for person in passing.may_know:
-        name = person.author_name
-        to = f"--to {name if name.isalpha() and not person.author_claimed else person.author}"
+        name, to = person.author_name, _to(person)
         if passing.allowed:
             way = f"to pass it on: {typed(f'share {reference} {to} --onward')}"
         else:
             way = f"you may not pass it on; to ask in your own words: {typed(f'ask {to}')}"
         why = "".join(f' (wrote "{note.title}")' for note in passing.because if note.author == person.author)
         yield harmless(f"{name} may know{why}; {way}")
+    if passing.disclosure and not passing.recipients:
+        yield harmless(passing.disclosure)
 
 
 def conversation_lines(comment: Comment) -> Iterator[str]:
@@ -45,6 +95,8 @@ def conversation_lines(comment: Comment) -> Iterator[str]:
         return
     if comment.enclosure:
         yield f"to read the note: {typed(f'show {item_ref(comment.enclosure)}')}"
+    if comment.note and comment.note.can_keep:
+        yield f"to keep it for the question's readers: {command} --solved --keep"
     if comment.reply_readers and not comment.own:
         yield harmless(
             f"to reply to {comment.speaker}: {command} TEXT --onward; to connect: {command} --introduce"

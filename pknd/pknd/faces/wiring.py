@@ -73,6 +73,7 @@ class FacesWing:
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(lambda: env.store.read(missed_edit_alerts))
         report.add_check(finding.meaning.alerts)
+        report.add_check(finding.relay.alerts)
         report.add_check(library.recognition.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.mailboxes.alerts)

@@ -1,4 +1,4 @@
-"""Wiring of search, far copies, news and referrals."""
+"""Wiring of search, far copies, news and questions."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ from pknd.finding.news.service import NewsFeed
 from pknd.finding.news.watching import Watching
 from pknd.finding.questions.enclosures import Enclosures
 from pknd.finding.questions.introductions import Introductions
+from pknd.finding.questions.kept_notes import KeptNotes
 from pknd.finding.questions.note_answers import NoteAnswers
+from pknd.finding.questions.overview import QuestionList
 from pknd.finding.questions.relay import Relay
 from pknd.finding.questions.service import Referrals
 from pknd.finding.search.discovering import Discovering
@@ -73,6 +75,9 @@ class FindingWing:
         self.referrals = Referrals(env, publisher, remarks, items.contents, discovering)
         enclosures = Enclosures(env, publisher, items.contents)
         self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.authors)
+        self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)
+        self.questions = QuestionList(env, publisher, remarks, self.referrals.passing)
+        self.relay = Relay(env, publisher, enclosures)
         self.introductions = Introductions(env, social, network, remarks, self.note_answers, enclosures)
         self.news = NewsFeed(
             env,
@@ -90,8 +95,7 @@ class FindingWing:
         items.wire(related=discovering.related_to, passing=self.referrals.passing)
         storage.config_changed.add(meaning.configured)
         self.loops: dict[str, Loop] = {
-            "referrals": Relay(env, publisher, enclosures).run,
-            "enclosures": enclosures.run,
+            "referrals": self.relay.run,
             "introductions": self.introductions.run,
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "copies": copies.run,

@@ -83,6 +83,7 @@ from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id, ref_in_trash
+from pknd.library.remarks.answer_notes import warn_of_carried_text
 from pknd.library.remarks.comment_pages import page_with
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
@@ -321,7 +322,8 @@ class Items:
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:
             on_file = note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
-            return (*notes_on(captured), *on_file, *notes_on_past(db, made.record))
+            on_copies = warn_of_carried_text(db, self._people.view, made.record)
+            return (*notes_on(captured), *on_file, *on_copies, *notes_on_past(db, made.record))
 
         return await self.told(made.record, notes)
 
@@ -635,6 +637,7 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         feeds=not wanted.mine,
         unanswered=wanted.unanswered,
         attachments=wanted.attachments,
+        carried=wanted.attachments,
         owner=view.me if wanted.mine and author is None else None,
         once=True,
         folder=None if wanted.folder is None else checked_folder(wanted.folder).rstrip("/"),

@@ -10,6 +10,7 @@ from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 PRESENT, CHANGED, GONE = "present", "changed", "gone"
+HERE, WAITING, PRIVATE = "here", "waiting", "private"
 RESOLVED, REOPENED = "resolved", "reopened"
 """The marks of a reply that sets the state of its thread."""
 
@@ -56,6 +57,25 @@ class Mention:
 
 
 @dataclass(frozen=True, slots=True)
+class AnswerNote:
+    """The note that an answer brings. `state` is `here`, `waiting`, `private` (for other people) or `gone`.
+
+    `id` and `title` are those of the copy that the user can read. Without one, `notice` says why.
+    """
+
+    state: str
+    id: str | None = None
+    title: str = ""
+    notice: str = ""
+    for_readers: bool = False
+    """Its writer allows the asker to keep it for the readers of the question."""
+    can_keep: bool = False
+    """The user can do that now."""
+    kept: str | None = None
+    """The copy that the asker has kept."""
+
+
+@dataclass(frozen=True, slots=True)
 class Comment:
     """A comment as its author last wrote it.
 
@@ -78,7 +98,7 @@ class Comment:
     in_circle: bool = False
     mentions: tuple[Mention, ...] = field(default=(), kw_only=True)
     mark: str | None = field(default=None, kw_only=True)
-    """As in `Verdict`. The item's `verdicts` say whether it counts."""
+    """As in `Verdict`, or the asker's `closed`. The item's `verdicts` say whether a verdict counts."""
     suggestion: SuggestedChange | None = field(default=None, kw_only=True)
     quote: Quote | None = field(default=None, kw_only=True)
     resolved: bool = field(default=False, kw_only=True)
@@ -97,6 +117,17 @@ class Comment:
     """It offers the user an introduction."""
     through: str | None = field(default=None, kw_only=True)
     """The friend or colleague who supplied this comment with a far item."""
+    words: str | None = field(default=None, kw_only=True)
+    """On a question, `text` without the name of its `speaker` and the link to its `note`."""
+    note: AnswerNote | None = field(default=None, kw_only=True)
+    aside: str = field(default="", kw_only=True)
+    """A label such as "Only to Carla", if it stops at the go-between."""
+    reply_problem: str = field(default="", kw_only=True)
+    """The reason why the user's reply would not reach the other side."""
+
+    @property
+    def own_words(self) -> str:
+        return self.text if self.words is None else self.words
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

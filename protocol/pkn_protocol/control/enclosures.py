@@ -55,14 +55,19 @@ class EnclosurePreview:
     left_out: tuple[str, ...] = ()
     delay: str = ""
     """A warning that the copy cannot go at once."""
+    choices: tuple[str, ...] = ()
+    """Empty, or the labels for sending it with `for_readers` and without. Neither is the default."""
+    for_readers_notice: str = ""
+    """The consequences of the first choice."""
 
     @property
     def readers_in_words(self) -> str:
-        return (
-            f"Only {' and '.join(self.readers)} can read this copy."
-            f" Your name and your answer's words go to {self.comment_readers}, who see that a note went."
-            f" {self.delay}"
-        ).rstrip()
+        return f"Only {' and '.join(self.readers)} can read this copy. {self.answer_in_words}"
+
+    @property
+    def answer_in_words(self) -> str:
+        words = f"Your name and your answer's words go to {self.comment_readers}, who see that a note went."
+        return f"{words} {self.delay}".rstrip()
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +76,8 @@ class EncloseRequest:
 
     enclosure: str
     text: str = ""
+    for_readers: bool = False
+    """The asker may keep the note for the readers of the question. The preview must have `choices`."""
 
 
 @dataclass(frozen=True, slots=True)

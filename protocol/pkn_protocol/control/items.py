@@ -11,7 +11,7 @@ from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.recognition import RecognitionOutcome
-from pkn_protocol.control.referrals import Passing
+from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
@@ -410,6 +410,12 @@ class ItemDetail:
     """The files that hold its signatures and comments from before it moved."""
     passing: Passing | None = None
     """Only for a question."""
+    conversation: Conversation | None = field(default=None, kw_only=True)
+    """Only for a question."""
+    speaker: str | None = field(default=None, kw_only=True)
+    """As in `ItemSummary`."""
+    origin: NoteOrigin | None = field(default=None, kw_only=True)
+    """Only for a note that came with an answer, or was kept of one."""
     through: str | None = field(default=None, kw_only=True)
     """The name of the person through whom an item from beyond the horizon came."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)

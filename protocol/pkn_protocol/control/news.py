@@ -33,6 +33,8 @@ REMARK_ACTS = {
     "still-true": "confirmed",
     "out-of-date": "marked as out of date",
     "solved": "accepted an answer to",
+    "unsolved": "edited the solution, which ends your mark, on",
+    "closed": "closed",
     "resolved": "resolved a comment on",
     "reopened": "reopened a comment on",
 }
@@ -153,9 +155,9 @@ class NewsLine:
             return self.shared.note
         if (said := self.comment) is None or self.remark in ("accepted", "declined"):
             return ""
-        if self.remark in ("resolved", "reopened"):
+        if self.remark in ("resolved", "reopened", "closed"):
             return said.text.removeprefix(f"{self.remark.capitalize()}.").strip()
-        return said.suggestion.message if said.suggestion else mark_note(said.text, said.mark)
+        return said.suggestion.message if said.suggestion else mark_note(said.own_words, said.mark)
 
 
 @dataclass(frozen=True, slots=True)

@@ -76,6 +76,13 @@ class Dropped:
 
 
 @dataclass(frozen=True, slots=True)
+class DropPlan:
+    """`warnings` name the received and kept notes that go with the old versions of a question."""
+
+    warnings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Comparison(Wait):
     before: str | None = None
     after: str | None = None
@@ -89,3 +96,6 @@ CUT = Route(
 )
 CHANGES = Route("GET /v1/items/{item}/changes", Comparison, Changes, "Compare two versions", slow=True)
 DROP_HISTORY = Route("DELETE /v1/items/{item}/history", NOTHING, Dropped, "Delete old versions", slow=True)
+PLAN_DROP = Route(
+    "GET /v1/items/{item}/history/plan", NOTHING, DropPlan, "Name the notes that go with old versions"
+)

@@ -1,11 +1,11 @@
-"""The shape of a question's way through a friend."""
+"""Shapes of a question's conversation, and of its way through a friend."""
 
 from __future__ import annotations
 
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
-_READERS = {"asker": "{0}", "trusted": "{0} and all whom {0} trusts", "circle": "{0} and a team of theirs"}
+_READERS = {"asker": "{0}", "trusted": "{0} and all whom {0} trusts", "circle": "{0} and {0}'s team"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +38,10 @@ class Passing:
     to_teams: bool = False
     """The asker's consent covers teams."""
     passed_to_teams: tuple[str, ...] = ()
+    problem: str = ""
+    """The reason why the user's answer would not reach the `asker`."""
+    disclosure: str = ""
+    """A sentence on what the asker learns if the user passes it on."""
 
     @property
     def recipients(self) -> tuple[str, ...]:
@@ -50,3 +54,53 @@ class Passing:
     @property
     def readers_in_words(self) -> str:
         return _READERS.get(self.readers or "", "{0} and the public").format(self.asker)
+
+
+@dataclass(frozen=True, slots=True)
+class PassedOn:
+    """A go-between's word that she passed the user's question on. `ended`: nothing crosses any more."""
+
+    carrier: str
+    carrier_name: str
+    time: int
+    ended: bool = False
+
+    @property
+    def words(self) -> str:
+        return f"{self.carrier_name} {'no longer passes' if self.ended else 'passed'} it on"
+
+
+@dataclass(frozen=True, slots=True)
+class Conversation:
+    """`state` is open, answered, solved or closed. A referral has the state of its question."""
+
+    state: str
+    own: bool = False
+    """The user asked it, and can close it or mark a solution."""
+    solution: str | None = None
+    """The answer that solved it."""
+    solved_by: str | None = None
+    """That answer's writer, such as "Bea, through Carla"."""
+    edited_solution: str | None = None
+    """The answer whose edit has ended the asker's mark."""
+    progress: tuple[PassedOn, ...] = ()
+    referrals: tuple[str, ...] = ()
+    """The items by which the user passes it on."""
+    skipped: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class NoteOrigin:
+    """The source of a note that came with an answer. Its `carrier` says that the `writer` wrote it.
+
+    `comment` is that answer, on the item `question`. Both are null if the user does not have it.
+    """
+
+    writer: str
+    carrier: str | None = None
+    question: str | None = None
+    comment: str | None = None
+    kept: bool = False
+    """The asker has kept it for the readers of her question."""
+    reply_name: str | None = None
+    """The person whom the user's reply to that answer can reach."""

@@ -71,6 +71,8 @@ class ItemSummary:
     """The title of the feed whose entry it is. `author` has then only fetched it."""
     has_page: bool = field(default=False, kw_only=True)
     """Its excerpt and passages may be of a web page."""
+    speaker: str | None = field(default=None, kw_only=True)
+    """The asker of a passed-on question, or the writer of a passed-on or kept note, as `author` says."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +98,7 @@ class ListFilter:
     cursor: str | None = None
     unanswered: bool = False
     attachments: bool = True
-    """Also the pictures and files that belong to a note."""
+    """Also the pictures and files that belong to a note, and the notes that the user only sent or carries."""
     unconfirmed: bool = False
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
     trash: bool = False

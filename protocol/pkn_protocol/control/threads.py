@@ -79,8 +79,14 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
         return "solution"
     if comment.resolved:
         return "resolved"
+    if comment.aside:
+        return comment.aside
+    if comment.onward and comment.reply_name:
+        return f"for {comment.reply_name}"
     if comment.onward:
-        return "for the other side" if comment.reply_to else "for the asker"
+        return "to be passed on" if comment.reply_to else "for the asker"
+    if comment.mark == "closed":
+        return ""
     return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
 
 

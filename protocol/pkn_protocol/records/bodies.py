@@ -46,6 +46,8 @@ TAG_BYTES = 16
 NONCE_BYTES = 24
 _GRANT_OWNER = "!owner"
 """Programs that do not know the field would take the key for one of the sender's own circles."""
+_STATUS = "!status"
+"""Programs that do not know the field would show a report of progress as an answer."""
 _FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.FORMER_NAMES + 1, HANDLE_BYTES)
 _EARLIER_MOST = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
@@ -185,6 +187,9 @@ def _read_comment(fields: Fields) -> Comment:
         speaker=fields.added("speaker", Fields.text, limits.REFERRAL_NAME_BYTES),
         encloses=fields.added("encloses", lambda f, name, _: f.record(name), 0),
         introduces=_read_true(fields, "introduces"),
+        for_readers=_read_true(fields, "for_readers"),
+        via=fields.added("via", lambda f, name, _: f.record(name), 0),
+        status=fields.added(_STATUS, Fields.text, limits.NAME_BYTES),
     )
 
 
@@ -207,6 +212,8 @@ def _write_quote(quote: Quote) -> dict[str, Value]:
 
 def _write_comment(body: Comment) -> dict[str, Value]:
     fields: dict[str, Value] = {"about": CidLink(body.about), "text": body.text}
+    if body.status is not None:
+        fields[_STATUS] = body.status
     return fields | _some(
         mentions=list(body.mentions) or None,
         base=[CidLink(cid) for cid in body.base] or None,
@@ -217,6 +224,8 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         speaker=body.speaker,
         encloses=None if body.encloses is None else CidLink(body.encloses),
         introduces=body.introduces or None,
+        for_readers=body.for_readers or None,
+        via=None if body.via is None else CidLink(body.via),
     )
 
 
@@ -317,6 +326,8 @@ _ITEM_FIELDS = {
     "feed": _Field(_added(Fields.text, limits.NAME_BYTES), is_repeated=True),
     "duration": _Field(read_time),
     "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
+    "answers": _Field(_added(lambda f, name, _: f.record(name)), CidLink, is_repeated=True),
+    "speaker": _Field(_added(Fields.text, limits.REFERRAL_NAME_BYTES), is_repeated=True),
 }
 """One row for each attribute of `Item` but the title. Its default there stands for an absent field."""
 _item_values = attrgetter(*_ITEM_FIELDS)

@@ -113,6 +113,10 @@ class Item:
     """The length of a recording or film in ms, for readers who lack its content."""
     relays: bool = False
     """This question may go on to teams too. The author of this referral copies replies and enclosures."""
+    answers: Cid | None = None
+    """The question or referral that has the comment of this enclosure or kept note."""
+    speaker: str | None = None
+    """The name of the person who wrote this copy of an enclosure, as its author says."""
 
 
 @value_class
@@ -154,6 +158,12 @@ class Comment:
     """A note for one person that goes with it."""
     introduces: bool = False
     """That note has the link to a team of two."""
+    for_readers: bool = False
+    """The asker may keep that note for the readers of her question."""
+    via: Cid | None = None
+    """The referral that this copy came through."""
+    status: str | None = None
+    """A go-between's report of progress. Such a record is shown as no comment."""
 
 
 @value_class

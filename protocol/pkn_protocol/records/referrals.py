@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.limits import LINKS, REFERRAL_NAME_BYTES, TEXT_BYTES
-from pkn_protocol.records.model import Item, Record, Referral
+from pkn_protocol.records.fields import Fields
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import LINKS, REFERRAL_NAME_BYTES, REPLACES, TEXT_BYTES
+from pkn_protocol.records.model import Comment, Item, Record, Referral
 from pkn_protocol.records.rosters import name_in
 
 PASSED_ON = "passed-on"
 """The mark of an answer's copy."""
+SOLVED, CLOSED = "solved", "closed"
+"""The asker's marks, and the statuses that report them on a referral."""
+CLOSED_TEXT = "Closed."
+REFERRED, ENDED = "referred", "ended"
+STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOSED: CLOSED_TEXT}
 ANSWERS, REPLIES = " answers: ", " replies: "
 ANSWER_BYTES = TEXT_BYTES - REFERRAL_NAME_BYTES - len(ANSWERS)
 """The longest answer that fits into its copy."""
@@ -31,6 +38,35 @@ def is_enclosure(record: Record) -> bool:
     """Tell whether a record is a note that was written to go with a comment."""
     is_marked = record.kind == "note" and isinstance(record.body, Item) and record.body.onward
     return is_marked and only_member(record.audience or "") is not None
+
+
+def is_kept(record: Record) -> bool:
+    """Tell whether a record is the asker's copy of an enclosure for the readers of her question."""
+    body = record.body
+    is_marked = record.kind == "note" and isinstance(body, Item) and body.onward and bool(body.derived_from)
+    return is_marked and only_member(record.audience or "") is None
+
+
+def status_of(record: Record) -> str | None:
+    """Return the progress that a comment reports, if it is such a report."""
+    return record.body.status if isinstance(record.body, Comment) else None
+
+
+def original_of(record: Record) -> Cid | None:
+    """Return the name of the comment that a record is a copy of."""
+    body = record.body
+    is_copy = isinstance(body, Comment) and body.mark == PASSED_ON and body.status is None
+    return body.base[0] if is_copy and isinstance(body, Comment) and body.base else None
+
+
+def forbidding_fields(original: Cid) -> dict[str, Value]:
+    """Make the fields by which the retraction of a copy forbids further copies of its original."""
+    return {"base": [CidLink(original)]}
+
+
+def forbidden_by(retraction: Record) -> tuple[Cid, ...]:
+    """List the originals that the author of a retraction never copies again."""
+    return Fields(dict(retraction.extra)).added("base", Fields.records, REPLACES) or ()
 
 
 def may_pass_on(version: Record, owner: AuthorId | None) -> bool:

@@ -67,14 +67,14 @@ def test_a_question_and_its_answer_pass_by_three_consents(three: Three) -> None:
     assert bea.pkn("show", referral)["text"] == f"Anna asks:\n\n> {QUESTION}\n\nShe is nice."
     assert "Anna does not" in bea.run("answer", referral, "Who is this amateur?").stderr
     do(bea, "answer", referral, "Grease it. %%obviously%%", "--onward")
-    assert "Bea answers: Grease it." in anna.run("news").stdout
+    assert f"Bea, through Carla, answered {QUESTION}: Grease it." in anna.run("news").stdout
     assert len(answers(anna, question)) == 1
     assert not any(map(anna.files_with, (b"amateur", b"grumpy", b"obviously", b"She is nice")))
     assert not any(map(bea.files_with, (b"Zanzibar", b"the client")))
 
 
 @pytest.mark.slow
-def test_a_terminal_asks_and_enter_means_yes_only_for_the_question(
+def test_a_terminal_asks_and_enter_reaches_the_other_side(
     three: Three, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, carla, bea = three
@@ -84,13 +84,14 @@ def test_a_terminal_asks_and_enter_means_yes_only_for_the_question(
     settle()
     assert not carla.pkn("show", closed)["passing"]["allowed"]
     referral = do(carla, "share", question, "--to", "grumpy")
-    for words, typed in (("An amateur.", "\n"), ("Grease it.", "y\n")):
+    for words, typed in (("An amateur.", "n\n"), ("Grease it.", "\n")):
         assert (
             "May Anna and all whom Anna trusts read" in bea.run("answer", referral, words, text=typed).stderr
         )
     settle()
     assert answers(anna, question) == ["Bea answers: Grease it."]
-    assert bea.run("show", referral).stdout.count("for the asker") == 1
+    shown = bea.run("show", referral).stdout
+    assert shown.count("· for Anna ·") == shown.count("· Only to Carla ·") == 1
 
 
 @pytest.mark.slow
@@ -141,7 +142,7 @@ def test_a_question_goes_one_step_to_one_friend(three: Three) -> None:
     for to in ("public", "trusted", "the client"):
         assert "name one other friend" in carla.run("share", question, "--to", to).stderr
     assert carla.run("edit", referral, "--to", "public", "--yes").returncode == 1
-    assert "has not allowed" in bea.run("share", referral, "--to", "Carla").stderr
+    assert "passes a question on only once" in bea.run("share", referral, "--to", "Carla").stderr
     assert "not passed on to you" in carla.run("answer", question, "No idea.", "--onward").stderr
     assert "may have" in bea.run("answer", referral, "x" * 8190, "--onward").stderr
     for number in range(12):

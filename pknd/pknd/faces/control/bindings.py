@@ -34,6 +34,7 @@ from pkn_protocol.control import (
     people,
     phones,
     query,
+    questions,
     readers,
     recognition,
     remarks,
@@ -197,6 +198,7 @@ def _items(router: Router, to: Services) -> None:
     bind(shelf.FROM_TEMPLATE, lambda ref, asked: located(to.library.templates.publish(ref, asked)))
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.library.items.old_versions.drop)
+    bind(pages.PLAN_DROP, to.library.items.old_versions.lost_notes)
     bind(comments.COMMENT, to.library.items.comment)
     bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.library.remarks.comment(ref, asked)))
     bind(enclosures.PREVIEW_ENCLOSURE, to.finding.note_answers.preview)
@@ -208,6 +210,12 @@ def _items(router: Router, to: Services) -> None:
     bind(recognition.AGAIN, to.library.recognition.again)
     bind(recognition.CORRECT, to.library.corrections.correct)
     bind(remarks.SHARE, to.finding.referrals.share)
+    bind(questions.QUESTIONS, to.finding.questions.listed)
+    bind(questions.CLOSE, to.finding.questions.close)
+    bind(questions.REOPEN, to.finding.questions.reopen)
+    bind(questions.SKIP, to.finding.questions.skip)
+    bind(questions.UNSKIP, lambda ref: to.finding.questions.skip(ref, wanted=False))
+    bind(questions.KEEP, lambda ref, asked: located(to.finding.kept_notes.keep(ref, asked)))
 
 
 def _shelf(router: Router, to: Services) -> None:

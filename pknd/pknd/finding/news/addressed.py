@@ -5,12 +5,15 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.verdicts import OUT_OF_DATE
+from pkn_protocol.questions.state import choice_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
+from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, get_row, held_of_row
 from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.version_list import distinct_versions
 
 
@@ -48,6 +51,17 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     if body.patch is None and body.mark != OUT_OF_DATE:
         return False
     return any(one.record.author == me for one in distinct_versions(db, held.record.item_id))
+
+
+def ends_solution(db: sqlite3.Connection, answer: Held, me: AuthorId) -> bool:
+    """Tell whether a comment is the edit that has ended the mark "solved" on the user's question."""
+    record = answer.record
+    if not record.replaces or owner_of(db, record.item_id) != me:
+        return False
+    choice = (
+        choice_of(read_side(db, record.item_id)) if state_of(db, record.item_id).kind == "question" else None
+    )
+    return bool(choice and choice.answer and not choice.holds and choice.answer.record.id == record.id)
 
 
 def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list[int]:

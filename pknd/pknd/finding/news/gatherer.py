@@ -29,6 +29,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.news.addressed import (
     accepted_versions,
+    ends_solution,
     is_accepted_change,
     is_answer,
     is_new_mention,
@@ -49,6 +50,7 @@ from pknd.storage.store.news.awaited_texts import Awaited, note_matches
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
 from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.fields import STATUS_MARK
 from pknd.storage.store.records.lookup import Held, get, get_row
 from pknd.storage.store.records.relayed import passed_on_by
 from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
@@ -313,7 +315,7 @@ class Gatherer:
             trusted=is_close,
             near=near,
             remark=remark,
-            told_before=bool(remark) and near and held is not None and _was_told(db, held),
+            told_before=bool(remark) and near and held is not None and _was_told(db, held, view.me),
             mention=is_known and held is not None and is_new_mention(db, held, view.me),
             answer=near and held is not None and is_answer(db, held, view.me),
             cutting=near and came.derived and _is_cutting_of_mine(db, came, view.me),
@@ -351,10 +353,13 @@ def _is_enclosed(db: sqlite3.Connection, came: Came) -> bool:
     return held is not None and is_enclosed(held.record)
 
 
-def _was_told(db: sqlite3.Connection, remark: Held) -> bool:
-    """Tell whether the user has seen an earlier wording. A correction from afar is told all the same."""
+def _was_told(db: sqlite3.Connection, remark: Held, me: AuthorId) -> bool:
+    """Tell whether the user has seen an earlier wording.
+
+    A correction from afar is told all the same, and so is an edit that ends the user's mark "solved".
+    """
     is_copy = isinstance(body := remark.record.body, Comment) and body.mark == PASSED_ON
-    return not is_copy and was_seen(db, other_wordings(db, remark))
+    return not is_copy and was_seen(db, other_wordings(db, remark)) and not ends_solution(db, remark, me)
 
 
 def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> bool:
@@ -376,7 +381,7 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool =
     if not wrote:
         query += (
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608
-            f" AND NOT {_IS_SIGNATURE}"
+            f" AND NOT {_IS_SIGNATURE} AND mark IS NOT '{STATUS_MARK}'"
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND +author = ?2 AND kind IN {_OTHER_ACTS}"
         )
     return db.execute(query, (item, me)).fetchone() is not None

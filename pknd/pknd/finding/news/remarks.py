@@ -10,8 +10,10 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.quotes import THREAD_MARKS
+from pkn_protocol.records.referrals import CLOSED
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
+from pknd.finding.news.addressed import ends_solution
 from pknd.library.remarks.views import comments_of, shares_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
@@ -49,6 +51,10 @@ def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view:
                 kind = mark
             if mark in THREAD_MARKS and comment.reply_to is not None and comment.suggestion is None:
                 kind = mark
+            if comment.mark == CLOSED:
+                kind = CLOSED
+            elif ends_solution(db, held, view.me):
+                kind = "unsolved"
             return ToldRemark(kind, comment)
         case model.Rating(_, value):
             return ToldRemark("rating", _in_words(held, f"{value} of 5", view), value=value)

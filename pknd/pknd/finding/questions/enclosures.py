@@ -5,18 +5,20 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Mapping
+from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED
+from pkn_protocol.questions.thread import Contribution
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, is_enclosure
+from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, is_enclosure, is_kept
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
-from pknd.finding.questions.records import has_ended, is_retracted, own_name
+from pknd.finding.questions.records import own_name
 from pknd.finding.questions.snapshots import local_links, relinked
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import MARKDOWN
@@ -27,10 +29,11 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import named_item
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
+from pknd.library.publishing.premises import Premise
 from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_copies
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import own_remarks
 from pknd.storage.store.records.states import current_version, state_of
@@ -62,10 +65,13 @@ class Enclosures:
         self._named = Memo(_MOST_WAITING)
 
     async def sign(
-        self, text: str, pictures: Mapping[str, Held], reader: AuthorId, source: Cid | None = None
+        self, text: str, pictures: Mapping[str, Held], reader: AuthorId, answers: Cid | None = None
     ) -> list[Made]:
-        """Sign a note for one person, and then copies of the pictures that its links name."""
-        audience, files = circle_of_one(reader), dict[str, Made]()
+        """Sign a note for one person, and then copies of its pictures. Its comment goes on `answers`."""
+        return await self._sign(text, pictures, circle_of_one(reader), Item("", answers=answers))
+
+    async def _sign(self, text: str, pictures: Mapping[str, Held], audience: str, fields: Item) -> list[Made]:
+        files: dict[str, Made] = {}
         for number, (link, held) in enumerate(pictures.items(), 1):
             media_type, data = await self.content(held)
             # The file's own name may tell more than the picture does.
@@ -79,8 +85,7 @@ class Enclosures:
             note = Captured(
                 ItemKind.NOTE, title, MARKDOWN, words, data=data, size=len(data), links=links_of(words)
             )
-            unsigned = UnsignedVersion(note, audience, is_by_others=True)
-            return unsigned.stating(onward=True, derived_from=source, links=(source,) if source else ())
+            return UnsignedVersion(note, audience, fields=fields, is_by_others=True).stating(onward=True)
 
         return [*await self._publisher.sign([await asyncio.to_thread(draft)]), *files.values()]
 
@@ -99,8 +104,26 @@ class Enclosures:
             return None
         return (await self.content(held))[1].decode(errors="replace")
 
-    async def copy(self, note: Cid, writer: AuthorId, reader: AuthorId) -> list[Made]:
+    async def copy(self, note: Cid, writer: AuthorId, reader: AuthorId, answers: Cid) -> list[Made]:
         """Sign a copy of an enclosure for the other side, unless it has ended or breaks the limits."""
+        return await self._cut(note, writer, circle_of_one(reader), answers, None)
+
+    async def keep(
+        self, note: Cid, answer: Contribution, audience: str, premises: tuple[Premise, ...]
+    ) -> list[Made]:
+        """Sign a copy of a received enclosure for the readers of its question. Raises DomainError."""
+        post = answer.post
+        made = await self._cut(note, post.author, audience, post.record.item_id, answer.speaker)
+        if not made:
+            raise DomainError(
+                ErrorCode.CONFLICT, "the note was deleted or is too large, so nothing was written"
+            )
+        return [replace(made[0], draft=replace(made[0].draft, premises=premises)), *made[1:]]
+
+    async def _cut(
+        self, note: Cid, writer: AuthorId, audience: str, answers: Cid, speaker: str | None
+    ) -> list[Made]:
+        """Copy a note that `writer` sealed for the user. With a `speaker`, it has its credit already."""
         if (text := await self.received_text(note, writer)) is None:
             return []
         # A missing picture brings this call back at each change of the store.
@@ -121,8 +144,11 @@ class Enclosures:
         # The writer may go offline soon, so all downloads begin at once.
         for held in pictures.values():
             await self._contents.bring(held, 0)
-        credit = f"\n\n*Written by {own_name(self._publisher.people, writer)}.*"
-        return await self.sign(text + credit, pictures, reader, note)
+        if speaker is None:
+            speaker = own_name(self._publisher.people, writer)
+            text += f"\n\n*Written by {speaker}.*"
+        fields = Item("", derived_from=note, links=(note,), answers=answers, speaker=speaker)
+        return await self._sign(text, pictures, audience, fields)
 
     async def _received(self, cid: Cid, writer: AuthorId) -> Held | None:
         sent = (writer, circle_of_one(self._publisher.people.me))
@@ -141,29 +167,30 @@ class Enclosures:
 
         return await self._store.read(find)
 
-    async def run(self) -> None:
-        """Keep deleting the enclosures whose comments or originals are gone."""
-        store = self._store
-        changed = store.changes.wakeup(Topic.REMOVALS, Topic.STATES)
-        while True:
-            await store.pause.wait()
-            for note in await store.read(self._orphans):
-                await self._delete(note)
-            await changed.wait(gather=GATHER_SECONDS)
+    def fate(self, db: sqlite3.Connection, held: Held) -> tuple[bool, set[Cid]]:
+        """Tell whether an own enclosure or kept note has ended, and on which items that depends."""
+        me, note, body = self._publisher.people.me, held.record.item_id, body_of(held.record)
+        source = get(db, body.derived_from) if body.derived_from else None
+        items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
+        commented = ENCLOSED.of(note).get(db)
+        inputs = {Cid(cid) for cid in (note, body.derived_from, commented, *items) if cid}
+        if state_of(db, note).ended:
+            return False, inputs
+        if body.derived_from and has_ended(db, body.derived_from, body.derived_from):
+            return True, inputs
+        if any(is_deleted(db, item) for item in items if item):
+            return True, inputs
+        if is_kept(held.record):
+            # Two devices may have kept it at once.
+            copies = [copy.record.item_id for copy in kept_copies(db, body.derived_from or note, me)]
+            has_moved = body.answers is not None and has_ended(db, body.answers)
+            return has_moved or note in copies[1:], inputs.union(copies)
+        if commented is None:
+            return False, inputs
+        comments = (comment.record.body for comment in own_remarks(db, Cid(commented), "comment", me))
+        return not any(isinstance(body, Comment) and body.encloses == note for body in comments), inputs
 
-    def _orphans(self, db: sqlite3.Connection) -> list[Cid]:
-        def is_needed(note: Cid, item: Cid) -> bool:
-            if (held := current_version(db, note)) is None:
-                return False
-            if (source := body_of(held.record).derived_from) and has_ended(db, source, source):
-                return False
-            comments = (said.record.body for said in own_remarks(db, item, "comment", held.record.author))
-            return any(isinstance(body, Comment) and body.encloses == note for body in comments)
-
-        enclosed = {Cid(bytes.fromhex(note)): Cid(item) for note, item in ENCLOSED.members(db).items()}
-        return [note for note, item in enclosed.items() if not is_needed(note, item)]
-
-    async def _delete(self, note: Cid) -> None:
+    async def delete(self, note: Cid) -> None:
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
             if (held := current_version(db, note)) is None:
                 return []
@@ -175,4 +202,3 @@ class Enclosures:
 
         await self._publisher.commit_plan(plan)
         await self._store.write(ENCLOSED.of(note).remove)
-        await self._store.erase_traces()

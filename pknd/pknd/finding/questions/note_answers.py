@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from pkn_protocol.control.items import TextState
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
-from pkn_protocol.records.referrals import MOST_ANSWERS, MOST_PICTURES, PICTURE_BYTES
+from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, readers_of, referral_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
@@ -28,7 +29,8 @@ from pknd.library.contents.payloads import keeps_place
 from pknd.library.items import Items
 from pknd.library.links.mentions import without_petnames
 from pknd.library.links.targets import named_item
-from pknd.library.remarks.onward import OtherSide, onward_comments, other_side
+from pknd.library.remarks.answer_notes import KEEPING_READERS
+from pknd.library.remarks.onward import OtherSide, read_other_side
 from pknd.library.remarks.service import Enclosed, Remarks, check_secret
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import readers_in_words
@@ -38,6 +40,11 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version, state_of
+
+_FOR_READERS = (
+    "{0} can then keep the note, under your name, for all who read the question, also for later readers."
+    " Deleting your answer may not reach every copy."
+)
 
 
 @value_class
@@ -52,6 +59,8 @@ class Addressee:
     comment_readers: str
     delay: str
     """A warning if `person` is not connected."""
+    can_be_kept: bool = False
+    """It goes to the asker, whose question is for a team or for trusted people."""
 
 
 class _Cleaned(NamedTuple):
@@ -90,20 +99,27 @@ class NoteAnswers:
             text = await asyncio.to_thread(snapshot, text, MARKDOWN, "", request.section)
         text, _, shown, left_out = await self._cleaned(text, targets)
         readers = (*([to.name] if to.other else []), self._people.view.name(to.person)[0])
-        return EnclosurePreview(
+        preview = EnclosurePreview(
             to.about, to.question, text, readers, to.comment_readers, shown, left_out, to.delay
         )
+        if not to.can_be_kept:
+            return preview
+        choices = (f"For {to.name} and the readers of the question", f"For {to.name} only")
+        return replace(preview, choices=choices, for_readers_notice=_FOR_READERS.format(to.name))
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
         """Write a comment with the text of a preview as its enclosure."""
         to = await self._store.read(partial(self.addressee, ref=ref))
+        if request.for_readers and not to.can_be_kept:
+            problem = "a note can be for the readers only of a question to a team or to trusted people"
+            raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {to.name} only")
         text, pictures, *_ = await self._cleaned(request.enclosure, {})
         if text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
         await asyncio.to_thread(check_secret, text, PUBLIC)
-        made = await self._enclosures.sign(text, pictures, to.person)
-        return await self.write(ref, to, request.text, Enclosed(made))
+        made = await self._enclosures.sign(text, pictures, to.person, parse_cid(to.question))
+        return await self.write(ref, to, request.text, Enclosed(made, for_readers=request.for_readers))
 
     async def write(self, ref: str, to: Addressee, words: str, enclosed: Enclosed) -> Remark:
         name = "".join(char for char in to.name if char not in "[]\\`<%@")
@@ -116,20 +132,20 @@ class NoteAnswers:
         """Find who gets an enclosure that answers a question or one of its comments. Raises DomainError."""
         view = self._people.view
         state, held, about = self._remarks.subject(db, ref, CommentRequest("", answer=True))
-        other = other_side(db, view.me, held.record, about)
+        other = read_other_side(db, view, held.record, about)
         person = other.go_between if other else state.owner or held.record.author
         friend, problem = view.name(person)[0], None
         if person == view.me:
             problem = "a note goes to the person who asks, or to the writer of a passed-on answer"
-        elif other and not other.relays:
+        elif other and not other.crossing.relays:
             problem = f"{friend}'s pkn passes no note or invitation of yours on to {other.name}"
-        elif other and len(onward_comments(db, state.item, view.me)) >= MOST_ANSWERS:
-            problem = f"{friend} has passed on {MOST_ANSWERS} comments of yours, the maximum"
+        elif other and other.problem:
+            problem = f"{other.name} would not get it: {other.problem}"
         elif person not in view.neighbours:
             problem = f"{friend} is no friend or colleague of yours, so a note might never arrive"
         if problem:
             raise DomainError(ErrorCode.CONFLICT, problem, "answer in words")
-        readers = [other.readers] if other and other.readers else []
+        readers = [other.readers] if other else []
         if state.circle or not state.audience or state.owner == view.me:
             readers.append(
                 ("the team " if state.circle else "") + readers_in_words(view, state.audience or PUBLIC)
@@ -139,6 +155,8 @@ class NoteAnswers:
             f"{friend} is not connected now. This waits until your computers connect,"
             " since a team's mailbox carries nothing that is for one person."
         )
+        referral = referral_in(held.record)
+        audience = referral.readers if referral else readers_of(state.audience)
         return Addressee(
             cid_text(about),
             cid_text(state.item),
@@ -147,6 +165,7 @@ class NoteAnswers:
             other,
             ", and ".join(readers) or "the question's readers",
             "" if person in self._online() else delay,
+            can_be_kept=state.owner != view.me and audience in KEEPING_READERS,
         )
 
     async def _note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:

@@ -1,223 +1,251 @@
-"""The go-between's copies of answers and replies, which follow their originals (SPEC, Records, Referrals)."""
+"""The loop that writes a go-between's duties, and deletes the notes that have ended (SPEC, Questions)."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text
-from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.referrals import ANSWER_BYTES, ANSWERS, MOST_ANSWERS, PASSED_ON, REPLIES
+from pkn_protocol.questions.duties import Copy, Duty, Forbid, Report, Retract, duties_of
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Comment
+from pkn_protocol.records.referrals import (
+    ANSWER_BYTES,
+    ANSWERS,
+    PASSED_ON,
+    REPLIES,
+    STATUS_TEXTS,
+    forbidding_fields,
+    is_enclosure,
+    is_kept,
+)
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import GATHER_SECONDS, Enclosures
-from pknd.finding.questions.records import Copy, has_ended, is_retracted, own_copies, own_name, own_referrals
+from pknd.finding.questions.records import own_name
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import goes_on, same_remarks
+from pknd.library.publishing.premises import Overtaken, Premise, goes_on, same_result
 from pknd.library.publishing.publisher import Made, Publisher
-from pknd.library.remarks.onward import onward_comments
+from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
+from pknd.social.trust.audiences import readers_in_words
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.lookup import Held, get
-from pknd.storage.store.records.remarks import current_remark, name_of
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.settings import COPIED_ANSWER, DELETED_ANSWER, ENCLOSED
+from pknd.storage.store.changes import MAX_TOUCHED, Topic
+from pknd.storage.store.records.conversations import originals_in, question_of, read_carried
+from pknd.storage.store.records.fields import STATUS_MARK
+from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.states import current_version, owner_of, state_of
+from pknd.storage.store.settings import COPIED_ANSWER
 
-_MOST_COPIES = 6 * MOST_ANSWERS
-"""For one referral, replies and edits included. Each is news to its readers."""
 _FIRST_RETRY_SECONDS, _LAST_RETRY_SECONDS = 2.0, 900.0
+_HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
 
-class _Due(NamedTuple):
-    """A copy to write. Its `body` still names the original's enclosure."""
+class _Plan(NamedTuple):
+    """The writes that a question or note needs, and the ids whose changes can call for more."""
 
-    draft: UnsignedRecord
-    body: Comment
-    writer: AuthorId
-    reader: AuthorId
-    earlier: Copy | None
+    writes: list[Callable[[], Awaitable[object]]]
+    inputs: set[Cid]
+    deletes: bool = False
+    alert: Alert | None = None
+
+
+def report_draft(report: Report, *premises: Premise) -> UnsignedRecord:
+    about = report.side.version.id if report.side.version else report.side.item
+    body = Comment(about, STATUS_TEXTS[report.status], base=report.base, status=report.status)
+    return UnsignedRecord("comment", report.audience, report.side.item, body=body, premises=premises)
 
 
 class Relay:
+    """Its subjects are the questions that the user passed on, and the notes that they sent, carry or kept."""
+
     def __init__(self, env: Environment, publisher: Publisher, enclosures: Enclosures) -> None:
-        self._env, self._publisher, self._enclosures = env, publisher, enclosures
+        self._env = env
+        self._publisher = publisher
+        self._enclosures = enclosures
+        self._subjects_by_input = defaultdict[Cid, set[Cid]](set)
+        self._alerts: dict[Cid, Alert] = {}
+
+    async def alerts(self) -> list[Alert]:
+        return list(self._alerts.values())
 
     async def run(self) -> None:
-        """Keep copying comments, and retracting the words that their writers took back."""
+        """Keep planning the subjects that have changed. Other writes cost nothing here."""
         store, pause = self._env.store, 0.0
-        changed = store.changes.wakeup(Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.CONNECTIONS)
+        changed = store.changes.wakeup(Topic.CONVERSATIONS, Topic.PEOPLE, Topic.CONNECTIONS)
+        planned_for, unfinished = None, set[Cid]()
         while True:
             await store.pause.wait()
-            if deleted := await store.read(self._deleted):
-                await store.write(partial(_note_deleted, names=deleted))
-            outcomes = [await self._try(work) for work in await store.read(self._plan)]
-            pause = 0 if all(outcomes) else min(2 * pause or _FIRST_RETRY_SECONDS, _LAST_RETRY_SECONDS)
+            queue, view = store.changes.touched, self._publisher.people
+            people = (view.opinions, view.circles, view.due, view.left, view.removed)
+            is_all = people != planned_for or len(queue) == MAX_TOUCHED
+            planned_for = people
+            touched = {Cid(queue.popleft()) for _ in range(len(queue))}
+            subjects = unfinished.union(*(self._subjects_by_input.get(cid, ()) for cid in touched))
+            if is_all:
+                subjects.update(*self._subjects_by_input.values())
+                self._subjects_by_input.clear()
+            if is_all or touched:
+                subjects |= await store.read(partial(self._find_subjects, among=None if is_all else touched))
+            unfinished = await self._serve(subjects)
+            pause = min(2 * pause or _FIRST_RETRY_SECONDS, _LAST_RETRY_SECONDS) if unfinished else 0
             if await changed.wait(pause or None, gather=GATHER_SECONDS):
                 pause = 0
 
-    async def _try(self, work: UnsignedRecord | _Due) -> bool:
-        try:
-            if isinstance(work, _Due):
-                await self._copy(work)
-            else:
-                await self._publisher.commit([work])
-                await self._env.store.erase_traces()
-        except DomainError as error:
-            # Pictures may be on their way, and a section may wait for a removal.
-            log.event("answer.not_passed_on", LogLevel.WARNING, reason=error.code)
-            return False
-        return True
+    async def _serve(self, subjects: Collection[Cid]) -> set[Cid]:
+        """Write what some subjects need. Return those that have to be tried again."""
+        store, unfinished, has_deleted = self._env.store, set[Cid](), False
+        for subject in sorted(subjects):
+            plan = await store.read(partial(self._plan, subject=subject))
+            for cid in plan.inputs:
+                self._subjects_by_input[cid].add(subject)
+            self._alerts.pop(subject, None)
+            if plan.alert:
+                self._alerts[subject] = plan.alert
+            has_deleted |= plan.deletes
+            for write in plan.writes:
+                try:
+                    await write()
+                except DomainError as error:
+                    # Pictures may be on their way, and a section may wait for a removal.
+                    level = LogLevel.DEBUG if isinstance(error, Overtaken) else LogLevel.WARNING
+                    log.event("answer.not_passed_on", level, reason=error.code)
+                    unfinished.add(subject)
+        if has_deleted:
+            await store.erase_traces()
+        return unfinished
 
-    async def _copy(self, due: _Due) -> None:
-        body, made = due.body, list[Made]()
+    def _find_subjects(self, db: sqlite3.Connection, among: Collection[Cid] | None) -> set[Cid]:
+        """Find the subjects that some items are or belong to; all subjects if `among` is None."""
+        me = self._env.keys.author
+        if among is None:
+            rows = db.execute(
+                "SELECT item FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived)"  # noqa: S608
+                " AND (kind = 'question' OR (kind = 'note' AND author = ?))"
+                f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_HAS_OWN_MARK}",
+                (me, me),
+            )
+            among = [Cid(item) for (item,) in rows]
+        subjects: set[Cid] = set()
+        is_marked = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
+        for item in among:
+            held = current_version(db, item) if owner_of(db, item) == me else None
+            if held and question_of(held.record):
+                subjects.update(filter(None, (question_of(version.record) for version in versions(db, item))))
+            elif self._own_note(db, item) or db.execute(is_marked, (item, me)).fetchone():
+                subjects.add(item)
+        return subjects
+
+    def _own_note(self, db: sqlite3.Connection, item: Cid) -> Held | None:
+        held = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
+        return held if held and (is_enclosure(held.record) or is_kept(held.record)) else None
+
+    def _plan(self, db: sqlite3.Connection, subject: Cid) -> _Plan:
+        if note := self._own_note(db, subject):
+            return self._plan_note(db, note)
+        keys = self._env.keys
+        carried = read_carried(db, subject, keys.author)
+        duties = duties_of(carried, self._publisher.people, keys.device)
+        sides = (carried.question, *(passage.side for passage in carried.passages))
+        return _Plan(
+            [self._write_of(db, duty, subject) for duty in duties],
+            {side.item for side in sides} | originals_in(sides, keys.author),
+            deletes=any(isinstance(duty, Retract) for duty in duties),
+        )
+
+    def _plan_note(self, db: sqlite3.Connection, note: Held) -> _Plan:
+        has_ended, inputs = self._enclosures.fate(db, note)
+        if not has_ended:
+            return _Plan([], inputs)
+        view, audience = self._publisher.people, note.record.audience or ""
+        if may_write(view, audience):
+            return _Plan([partial(self._enclosures.delete, note.record.item_id)], inputs, deletes=True)
+        problem = (
+            f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
+            f" {readers_in_words(view, audience)}, since you can no longer write there"
+        )
+        hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
+        return _Plan([], inputs, alert=Alert("kept-note-stays", problem, hint))
+
+    def _write_of(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> Callable[[], Awaitable[object]]:
+        match duty:
+            case Copy():
+                return partial(self._copy, duty, *self._copy_draft(db, duty, question))
+            case Report():
+                draft = report_draft(duty, goes_on(state_of(db, duty.side.item)))
+            case Forbid():
+                audience = self._audience_on(db, duty.side.item)
+                draft = retraction_draft(audience, duty.name, extra=forbidding_fields(duty.original))
+            case Retract():
+                draft = retraction_draft(duty.audience, duty.name)
+        return partial(self._publisher.commit, [draft])
+
+    def _audience_on(self, db: sqlite3.Connection, item: Cid) -> str:
+        held = current_version(db, item)
+        if held is None:
+            raise LookupError("a duty on an item that is not here")
+        return audience_of_remark(db, held, self._publisher.people)
+
+    def _copy_draft(
+        self, db: sqlite3.Connection, duty: Copy, question: Cid
+    ) -> tuple[UnsignedRecord, Comment]:
+        """Draft a copy. Its body still names the original's enclosure."""
+        view, original, earlier = self._publisher.people, duty.original, duty.earlier
+        comment, version = original.comment, original.record.id
+        speaker = own_name(view, original.author)
+        source = duty.source.version or original.record
+        words = clipped(with_public_ids(db, source, comment.text, original.author, view.me), ANSWER_BYTES)
+        is_reply = duty.source.item == question
+        body = Comment(
+            duty.about,
+            speaker + (REPLIES if is_reply else ANSWERS) + words,
+            base=tuple(dict.fromkeys((original.name, version))),
+            mark=PASSED_ON,
+            speaker=speaker,
+            encloses=comment.encloses,
+            introduces=comment.introduces,
+            for_readers=comment.for_readers and not is_reply,
+            via=duty.via,
+        )
+        draft = UnsignedRecord(
+            "comment",
+            self._audience_on(db, duty.target.item),
+            duty.target.item,
+            tuple(dict.fromkeys((earlier.name, earlier.record.id))) if earlier else (),
+            after=earlier.record.time if earlier else 0,
+            along=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
+            premises=[
+                goes_on(state_of(db, question)),
+                goes_on(state_of(db, duty.via)),
+                same_result(
+                    db, partial(_are_current, ids=(version, *([earlier.record.id] if earlier else ())))
+                ),
+            ],
+        )
+        return draft, body
+
+    async def _copy(self, duty: Copy, draft: UnsignedRecord, body: Comment) -> None:
+        made: list[Made] = []
         if original := body.encloses:
-            if due.earlier is None:
-                made = await self._enclosures.copy(original, due.writer, due.reader)
-            note = made[0].record.id if made else due.earlier.enclosure if due.earlier else None
+            note = duty.earlier.comment.encloses if duty.earlier else None
+            if duty.earlier is None:
+                made = await self._enclosures.copy(
+                    original, duty.original.author, duty.reader, duty.target.item
+                )
+                note = made[0].record.id if made else None
             address = f"(pkn:{cid_text(note)})" if note else " (not passed on)"
-            body = replace(
-                body, text=body.text.replace(f"(pkn:{cid_text(original)})", address), encloses=note
-            )
-        along = (
-            partial(ENCLOSED.of(made[0].record.id).put, value=due.draft.item)
-            if made and due.draft.item
-            else None
-        )
-        await self._publisher.commit([*made, replace(due.draft, body=body)], along=along)
-
-    def _plan(self, db: sqlite3.Connection) -> list[UnsignedRecord | _Due]:
-        keys, retractions, due = self._env.keys, list[UnsignedRecord](), list[_Due]()
-        copies = own_copies(db, keys.author)
-        for referral, item in own_referrals(db, keys.author):
-            state = state_of(db, item)
-            # The trash must not destroy the notes that the asker got, and these go with the referral.
-            is_withdrawn = state.is_trashed and not _has_brought_notes(db, referral, item, copies)
-            if is_withdrawn or has_ended(db, item, body_of(referral).derived_from):
-                retractions.append(retraction_draft(referral.audience, referral.item_id))
-            elif referral.by == keys.device and state.heads and (question := current_version(db, item)):
-                due += self._due(db, referral, question, copies)
-        renewed = {work.body.base[0] for work in due}
-        for copy in (copy for copy in copies if copy.name not in renewed):
-            if original := get(db, copy.version):
-                # Another device of the user is about to copy the edit.
-                is_over = (
-                    copy.record.by == keys.device and current_remark(db, original).record.id != copy.version
-                )
-            else:
-                is_over = is_retracted(db, copy.name)
-            if is_over:
-                # Its enclosure then goes too, even if another device stored it.
-                along = (
-                    partial(ENCLOSED.of(copy.enclosure).put, value=copy.record.item_id)
-                    if copy.enclosure
-                    else None
-                )
-                retractions.append(retraction_draft(copy.record.audience, name_of(copy.record), along=along))
-        return [*retractions, *due]
-
-    def _due(
-        self, db: sqlite3.Connection, referral: Record, question: Held, copies: Sequence[Copy]
-    ) -> list[_Due]:
-        """Plan the copies of one conversation, in both directions."""
-        view, item = self._publisher.people, question.record.item_id
-        passed, asker = current_version(db, referral.item_id), state_of(db, item).owner
-        if passed is None or asker is None or question.record.audience in view.left or asker in view.blocked:
-            return []
-        copy_of = {copy.name: copy for copy in copies if copy.record.item in (item, referral.item_id)}
-        twins = {name: name_of(copy.record) for name, copy in copy_of.items()}
-        twins |= {copy: name for name, copy in twins.items()}
-        rows = db.execute(
-            "SELECT author FROM record WHERE item = ? AND kind = 'comment' AND shown", (referral.item_id,)
-        )
-        experts = view.readers(referral.audience or "").intersection(author for (author,) in rows) - {asker}
-        answers = {
-            name: said
-            for person in experts
-            if view.steps.get(person) == 1
-            for name, said in onward_comments(db, referral.item_id, person).items()
-        }
-        ways = [(said, passed, question, asker) for said in answers.values()]
-        replies = onward_comments(db, item, asker)
-        ways += [
-            (said, question, passed, answer.author)
-            for said in replies.values()
-            if (answer := answers.get(twins.get(_answered(said, replies), said.id)))
-        ]
-        written, due = COPIED_ANSWER.of(referral.item_id, ""), list[_Due]()
-        for said, here, there, reader in ways:
-            name, speaker = name_of(said), own_name(view, said.author)
-            earlier = copy_of.get(name)
-            is_copied = (earlier and earlier.version == said.id) or written.of(said.id).exists(db)
-            if is_copied or DELETED_ANSWER.of(name).exists(db) or not isinstance(said.body, Comment):
-                continue
-            parent = said.body.about
-            if (
-                not earlier
-                and (parent in answers or parent in replies)
-                and parent not in twins
-                and not DELETED_ANSWER.of(parent).exists(db)
-            ):
-                continue  # The parent's copy wakes this loop again.
-            words = clipped(
-                with_public_ids(db, here.record, said.body.text, said.author, view.me), ANSWER_BYTES
-            )
-            body = Comment(
-                twins.get(parent, there.record.id),
-                speaker + (REPLIES if said.author == asker else ANSWERS) + words,
-                base=tuple(dict.fromkeys((name, said.id))),
-                mark=PASSED_ON,
-                speaker=speaker,
-                encloses=said.body.encloses,
-                introduces=said.body.introduces,
-            )
-            draft = UnsignedRecord(
-                "comment",
-                audience_of_remark(db, there, view),
-                there.record.item_id,
-                tuple(dict.fromkeys((name_of(earlier.record), earlier.record.id))) if earlier else (),
-                # Without this note, a copy that the user deletes would be written again.
-                along=partial(written.of(said.id).put, value=said.id),
-                premises=[goes_on(state_of(db, item)), same_remarks(db, said.item_id)],
-            )
-            due.append(_Due(draft, body, said.author, reader, earlier))
-        return due[: max(_MOST_COPIES - len(written.members(db)), 0)]
-
-    def _deleted(self, db: sqlite3.Connection) -> list[Cid]:
-        """List the current comments whose copies a person has deleted. An edit must not bring them back."""
-        copies = own_copies(db, self._env.keys.author)
-        gone = set(map(Cid, COPIED_ANSWER.members(db).values())) - {copy.version for copy in copies}
-        names = {name_of(held.record) for version in gone if (held := get(db, version)) and held.shown}
-        return [
-            name for name in names - {copy.name for copy in copies} if not DELETED_ANSWER.of(name).exists(db)
-        ]
+            text = body.text.replace(f"(pkn:{cid_text(original)})", address)
+            body = replace(body, text=text, encloses=note)
+        body = replace(body, for_readers=body.for_readers and body.encloses is not None)
+        await self._publisher.commit([*made, replace(draft, body=body)])
 
 
-def _answered(reply: Record, replies: Mapping[Cid, Record]) -> Cid:
-    """Find the comment that the asker replies to, above her own replies. Edits could make a circle."""
-    about = name_of(reply)
-    for _ in replies:
-        if (said := replies.get(about)) and isinstance(said.body, Comment):
-            about = said.body.about
-    return about
-
-
-def _has_brought_notes(
-    db: sqlite3.Connection, referral: Record, question: Cid, copies: Iterable[Copy]
-) -> bool:
-    """Tell whether a note has come through a referral. A missing original may be such a one."""
-    notes = (copy for copy in copies if copy.enclosure and not copy.introduces)
-    originals = (get(db, copy.version) for copy in notes if copy.record.item == question)
-    return any(original is None or original.record.item == referral.item_id for original in originals)
-
-
-def _note_deleted(db: sqlite3.Connection, names: Iterable[Cid]) -> None:
-    for name in names:
-        DELETED_ANSWER.of(name).put(db, b"")
+def _are_current(db: sqlite3.Connection, ids: Collection[Cid]) -> bool:
+    return all((held := get(db, cid)) and held.shown for cid in ids)

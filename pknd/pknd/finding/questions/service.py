@@ -13,18 +13,22 @@ from pkn_protocol.control.remarks import Remark, ShareRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.circles import only_member
+from pkn_protocol.questions.duties import Report, tie_of
+from pkn_protocol.questions.facts import Side
+from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Record, Referral
 from pkn_protocol.records.referrals import (
     MOST_RECIPIENTS,
+    REFERRED,
     may_pass_on,
     readers_of,
     referral_in,
 )
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.finding.questions.records import own_name, own_referrals
+from pknd.finding.questions.records import own_name
+from pknd.finding.questions.relay import report_draft
 from pknd.finding.search.discovering import Discovering
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -33,11 +37,14 @@ from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.premises import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_with_state
+from pknd.library.remarks.onward import read_other_side
 from pknd.library.remarks.service import Remarks, check_secret, checked_text
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.conversations import read_passages, read_side
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import owner_of, state_of
 
@@ -80,11 +87,14 @@ class Referrals:
             owner != view.me and owner in view.neighbours,
         )
         if (referral := referral_in(record)) is not None:
+            other = read_other_side(db, view, record, record.id)
+            problem = other.problem if other else ""
             return Passing(
                 asker=referral.asker,
                 readers=referral.readers,
                 notes=notes,
-                takes_notes=takes_notes and relays,
+                takes_notes=takes_notes and relays and not problem,
+                problem=problem,
             )
         passed, best = self._passed(db, record.item_id), dict[AuthorId, Record]()
         for note in answering(own=False):
@@ -101,7 +111,14 @@ class Referrals:
             takes_notes=takes_notes,
             to_teams=relays,
             passed_to_teams=tuple(audience_label(view, audience) for audience in passed if name_in(audience)),
+            disclosure=self._disclosure(owner) if may_pass_on(record, owner) else "",
         )
+
+    def _disclosure(self, asker: AuthorId | None) -> str:
+        view = self._publisher.people
+        if asker is None or view.steps.get(asker) != 1:
+            return ""
+        return f"{view.name(asker)[0]} is told when you pass it on, but not to whom"
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
@@ -113,6 +130,9 @@ class Referrals:
             return await self._remarks.share(ref, request)
         if not is_asked or not held.head:
             raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
+        if referral_in(record):
+            message = "this question was passed on to you, and pkn passes a question on only once"
+            raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
         if not may_pass_on(record, owner):
             message = "the person who asks has not allowed you to pass this question on"
             raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
@@ -138,8 +158,18 @@ class Referrals:
         if body_of(record).payload is not None:
             await self._contents.need(held, _FETCH_SECONDS)
         draft = await asyncio.to_thread(self._draft, held, audience, request.note)
-        [made] = await self._publisher.publish([replace(draft, premises=(same_heads(state),))])
-        return self._remarks.told(made.record, held)
+        [made] = await self._publisher.sign([replace(draft, premises=(same_heads(state),))])
+        disclosure = self._disclosure(owner)
+        readers = circle_of_one(owner) if owner and disclosure else PRIVATE
+        report = Report(Side(record.item_id, record), REFERRED, readers, (made.record.id, record.id))
+        await self._publisher.commit([made, report_draft(report)])
+        remark = self._remarks.told(made.record, held)
+        notices = (
+            [f"{view.name(owner)[0]} sees that you passed it on, but not to whom"]
+            if owner and disclosure
+            else []
+        )
+        return replace(remark, warnings=(*notices, *remark.warnings))
 
     def _draft(self, held: Held, audience: str, note: str) -> UnsignedVersion:
         store, record, item = self._env.store, held.record, body_of(held.record)
@@ -162,8 +192,13 @@ class Referrals:
 
     def _passed(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
         """Map each audience to the user's referral of a question."""
-        referrals = own_referrals(db, self._env.keys.author)
-        return {referral.audience or "": referral for referral, item in referrals if item == question}
+        me, side = self._env.keys.author, read_side(db, question)
+        referrals = (passage.side for passage in read_passages(db, side, me) if tie_of(side, passage, me))
+        return {
+            referral.audience or "": referral.version
+            for referral in referrals
+            if referral.version and not referral.has_ended
+        }
 
 
 def _matches(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:

@@ -25,7 +25,7 @@ from pknd.library.deleting.plans import NOT_ERASED, erase_item, is_joint, lacks_
 from pknd.library.editing.copies import body_of
 from pknd.library.links.joined_files import left_behind
 from pknd.library.publishing.attachments import attachments_of
-from pknd.library.remarks.onward import warn_of_lost_notes
+from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.library.remarks.signature_files import signature_file
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions
@@ -73,7 +73,7 @@ def sentences(
     yield from _erasure(db, [plan], people, now) if plan.erased else _past(db, plan, people, now)
     yield from _suggestions(db, [plan], people, now)
     if not is_copy:
-        yield from warn_of_lost_notes(db, people.me, item.id)
+        yield from warn_of_lost_notes(db, people, item.id)
     if others := {one.record.author for one in versions(db, item.id) if one.shown} - {people.me}:
         yield f"the changes by {_names(people, others)} in the current text go along, under your name"
     yield from _files(db, plan, people)

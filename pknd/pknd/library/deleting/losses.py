@@ -15,6 +15,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.referrals import status_of
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.library.versions.editors import is_admin
@@ -31,6 +32,8 @@ def losses_of(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
     """Count what is lost with some versions and remarks."""
     things, ids = set[tuple[str, Cid]](), {record.id for record in records}
     for record in filterfalse(is_part, records):
+        if status_of(record) is not None:
+            continue
         if record.is_item:
             things.add(("versions", record.id))
         elif (said := sign_off_of(record)) is None:

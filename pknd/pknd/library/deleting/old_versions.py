@@ -8,7 +8,7 @@ from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.control.pages import Dropped
+from pkn_protocol.control.pages import Dropped, DropPlan
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -27,6 +27,7 @@ from pknd.library.deleting.service import Deleting
 from pknd.library.publishing.premises import replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, find_item, find_record, is_old_id
+from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
@@ -78,6 +79,7 @@ class OldVersions:
             )
         plan, head, others = await store.read(partial(self._plan, ref=ref))
         item, old, signed = cid_text(plan.state.item), plan.dropped, plan.warnings
+        lost = await store.read(partial(self._lost_notes, plan=plan))
         files = (await self._deleting.erase(plan))[1] if old or plan.version is not None else []
         attached = [f"the attachment {one.title!r} {one.note}" for one in files]
         notices = await store.read(lambda db: notices_before(db, head.record.item_id))
@@ -89,7 +91,14 @@ class OldVersions:
         if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         notes += await store.read(partial(self._quoted, items=[head, *notices]))
-        return Dropped(item, len(old), (*dict.fromkeys(signed), *notes, *attached))
+        return Dropped(item, len(old), (*dict.fromkeys(signed), *notes, *attached, *lost))
+
+    async def lost_notes(self, ref: str) -> DropPlan:
+        """Name the received and kept notes that dropping the old versions of a question would delete."""
+        return await self._env.store.read(lambda db: DropPlan(self._lost_notes(db, self._plan(db, ref)[0])))
+
+    def _lost_notes(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
+        return tuple(warn_of_lost_notes(db, self._publisher.people, plan.state.item, plan.dropped))
 
     def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
         """Warn that suggestions and comments still quote lines of the deleted versions."""

@@ -26,6 +26,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item
+from pkn_protocol.records.referrals import forbidding_fields, original_of
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -242,6 +243,8 @@ class Retracting:
     ) -> UnsignedRecord:
         """Draft a retraction. `to` is the audience of a `moved` item's copy, if that is not stored yet."""
         extra = seen_fields(db, item, self._env.keys.author)
+        if original := _copied_comment(db, item, self._env.keys.author):
+            extra |= forbidding_fields(original)
         if moved and name_in(audience or "") is not None:
             extra |= _move_fields(db, item)
         if moved and (to == PRIVATE or is_private_now(db, item)):
@@ -284,6 +287,12 @@ class Retracting:
         if request.moved:  # A private note is to keep all comments.
             return [replace(one, premises=(*one.premises, same_remarks(db, one.item))) for one in found]
         return found
+
+
+def _copied_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:
+    """Find the original of a comment that the user passed on."""
+    copies = (get(db, cid) for _, cid, _ in remarks_named(db, name, me))
+    return next((original_of(held.record) for held in copies if held), None)
 
 
 def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:

@@ -60,7 +60,7 @@ from pknd.library.publishing.gate import Along
 from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
-from pknd.library.remarks.onward import warn_of_kept_referral, warn_of_lost_notes
+from pknd.library.remarks.answer_notes import warn_of_kept_referral, warn_of_lost_notes
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import older_members, refusal_room, warn_of_undoing
@@ -315,11 +315,10 @@ class Deleting:
             for one in left_behind(db, filter(None, going))
             if is_transcript(one)
         ]
-        for trashing in (target.plan for target in deletions.values() if target.plan.trashes):
-            warn = warn_of_lost_notes if trashing.dropped else warn_of_kept_referral
-            staying += warn(db, view.me, trashing.state.item)
+        for held in retracted:
+            remark = None if held.record.is_item else [held.record]
+            staying += warn_of_lost_notes(db, view, held.record.item_id, remark)
         for item in (*erased, *others):
-            staying += warn_of_lost_notes(db, view.me, item)
             for notice in notices_before(db, item):
                 state = state_of(db, notice.record.item_id)
                 is_alone = may_delete_alone(db, view, notice)
@@ -398,6 +397,13 @@ def _too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
 def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> list[str]:
     """Build the warnings for a deletion, such as that former members may keep a copy of the text."""
     said = list(dict.fromkeys(warning for one in plans for warning in one.warnings))
+    for erasure in plans:
+        if erasure.dropped:
+            said += warn_of_lost_notes(
+                db, view, erasure.state.item, None if erasure.is_whole else erasure.dropped
+            )
+        elif erasure.trashes:
+            said += warn_of_kept_referral(db, view, erasure.state.item)
     for circle in sorted({one.state.circle or "" for one in plans}):
         mine = [one for one in plans if one.state.circle == circle]
         others = [one for plan in mine for one in plan.dropped if one.author != view.me]

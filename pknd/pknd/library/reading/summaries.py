@@ -15,6 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.links.joined_files import episode_of
+from pknd.library.remarks.answer_notes import speaker_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
@@ -78,6 +79,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         dated=record.dated,
         feed=feed_title(db, episode_of(db, held) or record) if record.author == view.me else None,
         has_page=has_page(record),
+        speaker=speaker_of(db, record),
         verified=True,
         doubted=record.author in view.doubted,
         verdicts=verdicts_on(db, held, view),

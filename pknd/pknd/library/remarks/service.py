@@ -24,7 +24,7 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
 from pkn_protocol.records.recognised import is_part
-from pkn_protocol.records.referrals import ANSWER_BYTES, referral_in
+from pkn_protocol.records.referrals import ANSWER_BYTES, CLOSED, CLOSED_TEXT, referral_in, status_of
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
@@ -46,7 +46,9 @@ from pknd.library.publishing.premises import Overtaken, goes_on
 from pknd.library.publishing.publisher import Made, Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
-from pknd.library.remarks.onward import onward_notices, other_side
+from pknd.library.remarks.answer_notes import warn_of_comment_on_note
+from pknd.library.remarks.conversation import warn_of_ended_mark
+from pknd.library.remarks.onward import onward_notices, read_other_side
 from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.resolving import first_of_thread, followed, thread_marks
 from pknd.library.remarks.seen_readers import check_readers
@@ -63,7 +65,6 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of
-from pknd.storage.store.settings import ENCLOSED
 
 RATINGS = range(1, 6)
 _TITLE_CHARS = 60
@@ -77,6 +78,7 @@ class Enclosed:
 
     versions: Sequence[Made]
     introduces: bool = False
+    for_readers: bool = False
 
     @property
     def note(self) -> Cid:
@@ -100,8 +102,18 @@ class Remarks:
         self.quotes = quotes
         self._clock_warning = clock_warning
 
-    async def comment(self, ref: str, request: CommentRequest, enclosed: Enclosed | None = None) -> Remark:
-        """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread."""
+    async def comment(
+        self,
+        ref: str,
+        request: CommentRequest,
+        enclosed: Enclosed | None = None,
+        *,
+        beside: Sequence[Made] = (),
+    ) -> Remark:
+        """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread.
+
+        The versions `beside` a verdict are stored in its commit.
+        """
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -111,26 +123,38 @@ class Remarks:
         body = Comment(about, text)
         if request.onward:
             other = await self._env.store.read(
-                partial(other_side, me=self._env.keys.author, question=held.record, about=about)
+                partial(read_other_side, view=self._people.view, question=held.record, about=about)
             )
             if other is None:
                 message = (
                     f"{_called(held)} was not passed on to you, and this is no reply to a passed-on answer"
                 )
                 raise DomainError(ErrorCode.CONFLICT, message, "send an ordinary comment")
-            body = replace(body, onward=other.readers is not None)
+            body = replace(body, onward=other.crossing.takes_consent)
         if enclosed:
-            body = replace(body, encloses=enclosed.note, introduces=enclosed.introduces)
+            body = replace(
+                body, encloses=enclosed.note, introduces=enclosed.introduces, for_readers=enclosed.for_readers
+            )
+        if request.mark == CLOSED:
+            if (
+                held.record.kind != "question"
+                or state.owner != self._env.keys.author
+                or referral_in(held.record)
+            ):
+                raise DomainError(ErrorCode.NOT_YOURS, "only the person who asked can close a question")
+            return await self._write(state, held, "comment", Comment(held.record.id, text, mark=CLOSED))
         if request.mark in THREAD_MARKS:
             return await self._resolve(state, held, Comment(about, text, mark=request.mark))
         if request.mark is None and request.quote is None:
-            return await self._write(state, held, "comment", body, enclosed=enclosed)
+            return await self._write(
+                state, held, "comment", body, beside=enclosed.versions if enclosed else ()
+            )
         base, store = request.base, self._env.store
         if not base and split_version(ref)[1] is None:
             joined = await store.read(lambda db: merged_text(db, store.files, held))
             base = tuple(map(cid_text, joined.ids)) if joined else ()
         if request.mark is not None:
-            return await self._mark(state, held, body, request.mark, base)
+            return await self._mark(state, held, body, request.mark, base, beside)
         read = await store.read(lambda db: _versions_read(db, held, base))
         return await self._write(
             state, held, "comment", replace(body, quote=await self.quotes.take(read, request))
@@ -179,7 +203,13 @@ class Remarks:
         )
 
     async def _mark(
-        self, state: ItemState, held: Held, body: Comment, mark: str, named: Sequence[str]
+        self,
+        state: ItemState,
+        held: Held,
+        body: Comment,
+        mark: str,
+        named: Sequence[str],
+        beside: Sequence[Made],
     ) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
         view, now = self._people.view, self._env.now()
@@ -194,9 +224,9 @@ class Remarks:
 
         marked, recent = await self._env.store.read(work)
         # Do not post the same verdict twice within a minute.
-        if recent is not None and recent.shown and recent.record.body == marked:
+        if recent is not None and recent.shown and recent.record.body == marked and not beside:
             return self.told(recent.record, held, unchanged=True)
-        return await self._write(state, held, "comment", marked)
+        return await self._write(state, held, "comment", marked, beside=beside)
 
     async def edit(self, state: ItemState, held: Held, request: EditRequest) -> Published:
         """Change the text of one of the user's comments."""
@@ -215,7 +245,7 @@ class Remarks:
             )
         if is_part(record):
             raise DomainError(ErrorCode.CONFLICT, "these are recognised words", "correct them on their file")
-        if body.mark in THREAD_MARKS:
+        if body.mark in THREAD_MARKS or status_of(record):
             raise DomainError(
                 ErrorCode.CONFLICT, "this reply is a mark, and cannot be edited", "write another"
             )
@@ -230,7 +260,11 @@ class Remarks:
         if text == await self._env.store.read(lambda db: own_words(body, as_written(db, record, body.text))):
             said = self.told(record, item, unchanged=True)
         else:
+            notes = await self._env.store.read(lambda db: warn_of_ended_mark(db, self._people.view, record))
+            if body.encloses and cid_text(body.encloses) not in text:
+                notes += ("its note stays with its readers until you delete this comment",)
             said = await self._write(state, item, "comment", replace(body, text=text), earlier=record)
+            said = replace(said, warnings=(*notes, *said.warnings))
         return Published(
             id=said.id,
             kind=said.kind,
@@ -358,7 +392,7 @@ class Remarks:
         *,
         earlier: Record | None = None,
         audience: str | None = None,
-        enclosed: Enclosed | None = None,
+        beside: Sequence[Made] = (),
     ) -> Remark:
         readers = audience
         if readers is None:
@@ -408,10 +442,8 @@ class Remarks:
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises
         )
-        if enclosed:
-            draft = replace(draft, along=partial(ENCLOSED.of(enclosed.note).put, value=state.item))
         try:
-            [(record, _)] = await self._publisher.commit([*(enclosed.versions if enclosed else ()), draft])
+            [(record, _)] = await self._publisher.commit([*beside, draft])
         except Overtaken:
             if kind != "share":
                 await self._env.store.read(
@@ -426,6 +458,7 @@ class Remarks:
             notes = await self._env.store.read(
                 lambda db: (
                     onward_notices(db, view, held.record, record)
+                    + warn_of_comment_on_note(db, view, held.record)
                     + comment_warnings(db, view, held.record, words)
                 )
             )
@@ -482,8 +515,9 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
 
 def _with_mark(text: str, mark: str) -> str:
     """Prefix a comment with its verdict in words ("Out of date"). Older releases show only the text."""
-    if (words := (MARK_TEXTS | THREAD_MARKS).get(mark)) is None:
-        known = ", ".join(MARK_TEXTS | THREAD_MARKS)
+    marks = MARK_TEXTS | THREAD_MARKS | {CLOSED: CLOSED_TEXT}
+    if (words := marks.get(mark)) is None:
+        known = ", ".join(marks)
         raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {known}")
     return f"{words} {text.removeprefix(words).strip()}"
 

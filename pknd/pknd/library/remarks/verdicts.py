@@ -12,12 +12,14 @@ from itertools import islice
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
+from pkn_protocol.questions.state import choice_of, date_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item
 from pknd.base.errors import DomainError
 from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.suggestions import MARKED
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     Filter,
@@ -28,7 +30,7 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.places import folder_moves
 from pknd.storage.store.records.remarks import current_remark, name_of
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.supplied import copy_of
 from pknd.storage.store.records.version_list import VersionIds
 
@@ -41,11 +43,13 @@ def verdicts_on(
     db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
     """List who has marked an item as still true, out of date or solved, newest first."""
-    item, is_question = held.record.item_id, held.record.kind == "question"
+    item = held.record.item_id
     query = f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {_MARKED}"  # noqa: S608
     rows = db.execute(query, (item,)).fetchall()
     if not rows:
         return ()
+    if held.record.kind == "question":
+        return _solved(db, item, view)
     # Only verdicts on the displayed versions count.
     origins = origins_of(db, shown or _read_as_one(db, held))
     copy = copy_of(db, item)
@@ -56,14 +60,7 @@ def verdicts_on(
         record, body, author = one.record, one.record.body, one.record.author
         if not isinstance(body, Comment) or body.mark is None or author in newest or author in view.blocked:
             continue
-        answer = None
-        if is_question:
-            if body.mark != SOLVED or author != held.record.author:
-                continue
-            if (answer := _answer(db, item, body)) is None:
-                # An earlier choice does not come back when the chosen answer is changed.
-                break
-        elif not (
+        if not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
             and origins_of(db, body.base) == origins
             and (
@@ -79,7 +76,6 @@ def verdicts_on(
             time=_time(db, one),
             mark=body.mark,
             note=mark_note(body.text, body.mark),
-            answer=answer,
         )
     return tuple(newest.values())
 
@@ -110,11 +106,23 @@ def _time(db: sqlite3.Connection, comment: Held) -> int:
     return min(first.record.time, first.received)
 
 
-def _answer(db: sqlite3.Connection, question: Cid, mark: Comment) -> str | None:
-    found = get(db, mark.base[0]) if len(mark.base) == 1 else None
-    if found is None or not found.shown or (found.record.kind, found.record.item) != ("comment", question):
-        return None
-    return cid_text(name_of(found.record))
+def _solved(db: sqlite3.Connection, question: Cid, view: PeopleView) -> tuple[Verdict, ...]:
+    side = read_side(db, question)
+    choice = choice_of(side)
+    if choice is None or choice.answer is None or not choice.holds:
+        return ()
+    mark = choice.mark
+    verdict = Verdict(
+        cid_text(mark.name),
+        did_key(mark.author),
+        *view.name(mark.author),
+        own=mark.author == view.me,
+        time=date_of(side, mark),
+        mark=SOLVED,
+        note=mark_note(mark.comment.text, SOLVED),
+        answer=cid_text(choice.answer.name),
+    )
+    return (verdict,)
 
 
 def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
@@ -134,7 +142,7 @@ def base_of_mark(
     if mark == SOLVED:
         if not is_question or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer can solve a question", "name the answer")
-        if held.record.author != me:
+        if (owner_of(db, held.record.item_id) or held.record.author) != me:
             raise DomainError(ErrorCode.NOT_YOURS, "only the person who asked can mark the solution")
         return (current_remark(db, answer).record.id,)
     if is_question or answer is not None:

@@ -20,8 +20,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, own_words
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
+from pknd.library.remarks.answer_notes import origin_of, speaker_of
+from pknd.library.remarks.conversation import conversation_of, in_conversation
 from pknd.library.remarks.erased_quotes import QuoteFilter
-from pknd.library.remarks.onward import is_meant_for, other_side
 from pknd.library.remarks.quotes import in_reply
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
@@ -33,10 +34,11 @@ from pknd.library.versions.suggestions import waiting_suggestions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
-from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
 
 
@@ -77,15 +79,6 @@ def comments_of(
         is_reply = about in answered and about != record.item
         voucher = view.introducers.get(author)
         text = as_written(db, record, record.body.text) if author == view.me else record.body.text
-        is_sent = record.body.onward and author == view.me
-        question = current_version(db, record.item_id) if record.body.speaker or is_sent else None
-        other = other_side(db, view.me, question.record, record.id) if question else None
-        readers = other.readers if other and (is_sent or other.go_between == author) else None
-        is_offer = record.body.introduces and not is_sent
-        if is_offer and not is_meant_for(db, view.me, record):
-            readers = None
-        note = current_version(db, record.body.encloses) if record.body.encloses else None
-        enclosure = cid_text(note.record.item_id) if note and note.record.author == author else None
         comment = Comment(
             cid_text(name),
             *called[author],
@@ -103,21 +96,17 @@ def comments_of(
             quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
             onward=record.body.onward,
-            speaker=record.body.speaker,
-            reply_readers=readers,
-            reply_name=other.name if other and readers else None,
-            enclosure=enclosure,
-            introduces=is_offer and bool(record.body.encloses and readers),
             through=through if copy and copy.covers(record) else None,
         )
         shown.append(comment)
+    shown = in_conversation(db, view, newest.values(), shown)
     return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))
 
 
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Return an item's `detail` with its `@Name` mentions and its verdicts, such as "out of date", added.
+    """Return an item's `detail` with its `@Name` mentions, its verdicts and its conversation added.
 
     If the user may accept suggested edits, also add the undecided ones from before an audience change.
     """
@@ -131,8 +120,13 @@ def with_marks(
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }
+    version = shown[0].record
+    is_question = version.kind == "question"
     return replace(
         detail,
+        conversation=conversation_of(db, view, read_side(db, state.item)) if is_question else None,
+        speaker=speaker_of(db, version),
+        origin=origin_of(db, view, version),
         mentions=mentions_in(view, detail.text, keys, shown[0].record.audience),
         verdicts=verdicts_on(db, shown[0], view, [one.record.id for one in shown]),
     )

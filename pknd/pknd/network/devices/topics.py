@@ -24,7 +24,7 @@ from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, TEAM_OF_TWO
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, SKIPPED, TEAM_OF_TWO
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -160,6 +160,18 @@ def _read_pairs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 def _write_pair(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     TEAM_OF_TWO.of(name).put(db, True)
+
+
+def _read_skipped(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return dict.fromkeys(SKIPPED.members(db), b"1")
+
+
+def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    setting = SKIPPED.of(bytes.fromhex(name))
+    if value == UNSET:
+        setting.remove(db)
+    else:
+        setting.put(db, True)
 
 
 def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -345,6 +357,7 @@ TOPICS: Mapping[str, Topic] = {
     "circle": Topic(_read_choices, _write_choice),
     "searches": Topic(_read_searches, _write_searches),
     "pair": Topic(_read_pairs, _write_pair),
+    "skipped": Topic(_read_skipped, _write_skipped, can_unset=True),
     "continued": Topic(_read_roots, _write_root, can_unset=True),
     "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),

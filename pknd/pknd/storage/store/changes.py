@@ -12,7 +12,15 @@ from weakref import WeakSet
 from pkn_protocol.caches import forget_words
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, DEVICE_NAME, FORGOTTEN, OWNER_SQL, WATCHED
+from pknd.storage.store.settings import (
+    ASKS_TEAM,
+    CIRCLE_CHOICE,
+    DEVICE_NAME,
+    FORGOTTEN,
+    OWNER_SQL,
+    SKIPPED,
+    WATCHED,
+)
 
 
 class Topic(IntEnum):
@@ -52,6 +60,8 @@ class Topic(IntEnum):
     """Another machine has moved an item that this one has edited."""
     DRAFTS = auto()
     """A draft has begun or ended, or has lost words by an erasure."""
+    CONVERSATIONS = auto()
+    """A record came or went that may belong to a question's conversation. `Changes.touched` has its item."""
     OWN_STATE = auto()
     """Trust, keys, names or addresses, which the user's devices share."""
 
@@ -111,6 +121,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "INSERT ON feed_twin",
         "INSERT ON record WHEN new.audience = 'private' AND new.item IN (SELECT twin FROM feed_twin)",
     ),
+    Topic.CONVERSATIONS: ("INSERT ON touched",),
     Topic.OWN_STATE: (
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON feed",
@@ -120,9 +131,16 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "INSERT ON device_retraction",
         *(
             f"INSERT ON setting WHEN new.key GLOB '{family}*'"
-            for family in (ASKS_TEAM.key, CIRCLE_CHOICE.key, DEVICE_NAME.key, FORGOTTEN.key, WATCHED.key)
+            for family in (
+                ASKS_TEAM.key,
+                CIRCLE_CHOICE.key,
+                DEVICE_NAME.key,
+                FORGOTTEN.key,
+                SKIPPED.key,
+                WATCHED.key,
+            )
         ),
-        f"DELETE ON setting WHEN old.key GLOB '{WATCHED.key}*'",
+        f"DELETE ON setting WHEN old.key GLOB '{WATCHED.key}*' OR old.key GLOB '{SKIPPED.key}*'",
         f"INSERT ON peer WHEN {_IS_NEAR}",
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
     ),
@@ -135,6 +153,19 @@ _MISSED = (
     " AND (SELECT NOT complete FROM payload WHERE record = new.rowid)",
 )
 """The writes after which a row's content may have to be fetched. A payload has its record's row."""
+_IN_CONVERSATION = (
+    "{0}.item NOT NULL AND ({0}.kind IN ('question', 'comment', 'retraction', 'drop', 'place')"
+    " OR ({0}.kind IN ('note', 'file') AND {0}.audience IS NOT 'private'"
+    " AND ({0}.is_derived OR ({0}.audience GLOB 'did:*' AND NOT instr({0}.audience, '/')))))"
+)
+_TOUCHING = {
+    **{f"{act} WHEN {_IN_CONVERSATION.format('new')}": "new.item" for act in _TAKES_EFFECT},
+    f"DELETE ON record WHEN {_IN_CONVERSATION.format('old')}": "old.item",
+    "INSERT ON moved": "new.old",
+}
+"""The writes that may change a conversation, each with the id that it concerns."""
+MAX_TOUCHED = 4096
+"""A reader who finds this many ids has missed some."""
 FORGET_AGAIN_SECONDS = 60.0
 """Work that read words just before their erasure may cache them just after it."""
 
@@ -155,6 +186,14 @@ class Changes:
             connection.execute(
                 f"CREATE TEMP TRIGGER missed_{number} AFTER {write}"  # noqa: S608
                 " BEGIN INSERT INTO missed VALUES (new.rowid); END"
+            )
+        self.touched: deque[bytes] = deque(maxlen=MAX_TOUCHED)
+        """The ids behind `Topic.CONVERSATIONS`, until the relay takes them."""
+        connection.execute("CREATE TEMP TABLE touched (item BLOB)")
+        for number, (write, item) in enumerate(_TOUCHING.items()):
+            connection.execute(
+                f"CREATE TEMP TRIGGER touched_{number} AFTER {write}"  # noqa: S608
+                f" BEGIN INSERT INTO touched VALUES ({item}); END"
             )
         connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
         for topic, writes in _TRIGGERS.items():
@@ -207,7 +246,11 @@ class Changes:
             [row for (row,) in self._connection.execute("DELETE FROM missed RETURNING record")]
         )
         rows = self._connection.execute("UPDATE topic SET is_changed = 0 WHERE is_changed RETURNING number")
-        self._committed.extend([Topic(number) for (number,) in rows] + [Topic.COMMITS] * is_commit)
+        topics = [Topic(number) for (number,) in rows]
+        if Topic.CONVERSATIONS in topics:
+            touched = self._connection.execute("DELETE FROM touched RETURNING item")
+            self.touched.extend({item for (item,) in touched})
+        self._committed.extend(topics + [Topic.COMMITS] * is_commit)
 
     def announce(self) -> None:
         """Tell of the collected changes. This precedes the return of the writes that made them."""

@@ -121,7 +121,9 @@ NOTIFIED = Setting("notified:", CBOR)  # by screen: hashes of the inbox entries 
 WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
 COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by referral and version: the version, once passed back
 DELETED_ANSWER = Setting("deleted-answer:", BYTES)  # by name, empty: a person deleted its copy
-ENCLOSED = Setting("enclosed:", BYTES)  # by an enclosure that this device stored: its comment's item
+COPY_NAME = Setting("copy-name:", BYTES)  # by item and original: the name of the user's copy there
+ENCLOSED = Setting("enclosed:", BYTES)  # by an own enclosure whose comment was here: that comment's item
+SKIPPED = Setting("skipped:", _flag(b"1"))  # by question: the user has said "Not me"
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 

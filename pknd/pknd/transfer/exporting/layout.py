@@ -81,7 +81,7 @@ def chosen(
     person = None if request.everybody else view.me
     if request.author is not None:
         person = find_person(db, view, request.author)
-    wanted = Filter(clean_tags(request.tags), None, request.kind, request.since, audience, now)
+    wanted = Filter(clean_tags(request.tags), None, request.kind, request.since, audience, now, carried=True)
     seen = set[Cid]()
     for held in _all(db, replace(wanted, owner=person, once=True)):
         seen.add(held.record.item_id)

@@ -323,7 +323,7 @@ def _visible(now: int) -> tuple[str, list[object]]:
 
 
 def _on_visible_item(now: int) -> tuple[str, list[object]]:
-    about, values = filter_clauses(Filter(now=now))
+    about, values = filter_clauses(Filter(now=now, carried=True))
     shown = about.replace("record.", "one.")
     clause = (
         "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"  # noqa: S608

@@ -16,11 +16,15 @@ from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.feed_entries import entry_mark
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.referrals import SOLVED, forbidden_by, is_enclosure
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.storage.store.rows import insert_rows
 
 NAMED_IDS = "(SELECT named FROM named_id WHERE named_id.record = record.rowid)"
-"""SQL for a version's co-writers, a sign-off's requests, a comment's links, or the versions in `copies`."""
+"""SQL for a version's co-writers, a sign-off's requests, a comment's links, the versions in `copies`,
+the answer that a mark calls the solution, or the originals that a retraction forbids to copy."""
+STATUS_MARK = "!status"
+"""The value of the column `mark` for a go-between's report of progress."""
 _RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
@@ -45,6 +49,9 @@ class Fields(NamedTuple):
     dated: int | None = None
     has_feed: bool = False
     feed_url: str | None = None
+    is_enclosure: bool = False
+    brings: bytes | None = None
+    """The note that a comment brings to its last reader: no invitation, and none that is to be passed on."""
 
 
 FIELD_COLUMNS = ", ".join(Fields._fields)
@@ -68,15 +75,17 @@ def fields_of(record: Record) -> Fields:
             has_feed=body.feed is not None and record.audience == "private",
             feed_url=mark.feed if (mark := entry_mark(record)) else None,
             is_notice=is_notice(record),
+            is_enclosure=is_enclosure(record),
         )
     if isinstance(body, Comment):
         return Fields(
             record.by,
             subject=body.about,
-            mark=body.mark,
+            mark=body.mark if body.status is None else STATUS_MARK,
             has_patch=body.patch is not None,
             has_quote=body.quote is not None,
             has_mentions=bool(body.mentions),
+            brings=None if body.onward or body.introduces else body.encloses,
         )
     if record.kind == hidden.KIND:
         return Fields(record.by, subject=hidden.about_of(record))
@@ -98,7 +107,12 @@ def _named_ids(record: Record) -> Iterable[bytes]:
         return copies.read_copies(record)
     if sign_off := sign_off_of(record):
         return sign_off.answers
-    return _linked_ids(record.body.text) if isinstance(record.body, Comment) else ()
+    if record.kind == "retraction":
+        return forbidden_by(record)
+    if not isinstance(comment := record.body, Comment):
+        return ()
+    solution = comment.base if comment.mark == SOLVED else ()
+    return (*_linked_ids(comment.text), *solution)
 
 
 def _linked_ids(text: str) -> Iterator[Cid]:

@@ -65,6 +65,17 @@ ITS_COPY = (
 """SQL for the copy that a record belongs to."""
 _ITS_COPY = f"SELECT 1 FROM {ITS_COPY}"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_ITS_COPY} AND NOT opened AND NOT {_SHARED})"
+_IS_IN_TRANSIT = (
+    f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+    " WHERE answer.brings = note.item AND +answer.author = note.author))"
+)
+_NOT_IN_TRANSIT = (
+    "(record.audience IS NULL OR record.audience NOT GLOB 'did:*' OR instr(record.audience, '/')"  # noqa: S608
+    " OR NOT EXISTS (SELECT 1 FROM record AS note WHERE note.rowid IN (SELECT record.rowid UNION ALL"
+    " SELECT link.record FROM link WHERE target = record.item AND record.kind = 'file')"
+    f" AND {_IS_IN_TRANSIT}))"
+)
+"""SQL that excludes the enclosures, with their pictures, that the user sent or carries, and invitations."""
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 _IS_NO_NEW_ITEM = (
     f"record.id <> record.item OR record.time <= record.received + {MOST_AHEAD_MS}"  # noqa: S608
@@ -224,6 +235,7 @@ class Filter:
     - `tags`: by the item's author, the user or trusted people.
     - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
     - `feeds`, `private`: include feed entries, and private items.
+    - `carried`: include the enclosures that the user sent or only carries, and invitations.
     - `unanswered`: questions of near people and colleagues that only their author or strangers commented on.
     - `author` wrote the version, and `owner` began the item.
     - `once`: of several heads, only the one that stands for the item.
@@ -250,6 +262,7 @@ class Filter:
     passers_by: bool = False
     dated_from: str | None = None
     dated_until: str | None = None
+    carried: bool = False
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -303,11 +316,16 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         clauses.append(
             f"record.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
-            " AND (answer.author <> record.author OR answer.mark = 'solved')"
+            " AND (answer.author <> record.author OR (answer.mark = 'solved' AND EXISTS (SELECT 1"
+            " FROM named_id CROSS JOIN record AS solution ON solution.id = named"
+            " WHERE named_id.record = answer.rowid AND +solution.item = answer.item"
+            " AND +solution.kind = 'comment' AND +solution.shown)))"
             f" AND {known.replace('record.', 'answer.')})"
         )
     if not wanted.attachments:
         clauses.append(NO_ATTACHMENT)
+    if not wanted.carried:
+        clauses.append(_NOT_IN_TRANSIT)
     if not wanted.private:
         clauses.append("record.audience IS NOT 'private'")
     if not wanted.feeds:

@@ -19,6 +19,7 @@ from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ABOUT_KINDS, Item
 from pkn_protocol.records.recognised import MARK
+from pkn_protocol.records.referrals import status_of
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
 from pkn_protocol.text.languages import primary
@@ -41,7 +42,7 @@ from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row
 from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.recognised import reindex_words
-from pknd.storage.store.records.remarks import REMARKS, add_remark, is_never_shown
+from pknd.storage.store.records.remarks import REMARKS, add_remark, is_never_shown, remember_carried
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
@@ -190,6 +191,16 @@ def _take_part(db: sqlite3.Connection, held: Held) -> None:
         db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
 
 
+def _index_conversations(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+    """Index the parts of conversations. Earlier programs stored their statuses without effect."""
+    _copy_fields(db, batch)
+    for held in batch:
+        record = held.record
+        remember_carried(db, record)
+        if status_of(record) and record.understood and not is_withheld(db, record):
+            db.execute("UPDATE record SET understood = 1 WHERE rowid = ?", (held.rowid,))
+
+
 def _convert_read_marks(db: sqlite3.Connection, _: Sequence[Held]) -> None:
     marks = db.execute("DELETE FROM setting WHERE key GLOB 'read:*' RETURNING value").fetchall()
     db.executemany(
@@ -262,6 +273,11 @@ RECOMPUTATIONS = {
     "feed_twins": Recomputation(
         f"{_RECORDS} kind = 'bookmark' AND expires NOT NULL AND item NOT IN (SELECT item FROM feed_entry)",
         _each(lambda db, held: take_entry(db, held.record)),
+    ),
+    "conversations": Recomputation(
+        f"{_RECORDS} kind IN ('comment', 'retraction') UNION ALL"
+        f" {_RECORDS} kind = 'note' AND audience GLOB 'did:*' AND NOT instr(audience, '/')",
+        _index_conversations,
     ),
     "read_marks": Recomputation(_ONCE, _convert_read_marks),
 }

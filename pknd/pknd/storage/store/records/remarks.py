@@ -4,7 +4,7 @@ A remark's `shown` depends only on the held records, not on their order of arriv
 
 - A remark does not count once one of the same kind and author `replaces` it.
 - Of an author's other ratings, taggings and shares of an item, the newest by (time, id) counts.
-- Sign-offs and recognised words are never shown, so lists, counts, search and news pass them over.
+- Sign-offs, recognised words and statuses are never shown, so lists, counts, search and news pass them over.
 
 Only the modules `ingest` and `removal` change it.
 """
@@ -17,8 +17,9 @@ from collections.abc import Iterable
 from pkn_protocol.control.items import MOST_RATINGS_BY
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
+from pkn_protocol.records.model import ABOUT_KINDS, Comment, Rating, Record, Tagging
 from pkn_protocol.records.recognised import is_part
+from pkn_protocol.records.referrals import original_of, status_of
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.values import value_class
@@ -33,6 +34,7 @@ from pknd.storage.store.records.lookup import (
     held_of_row,
 )
 from pknd.storage.store.records.recognised import reindex_words
+from pknd.storage.store.settings import COPY_NAME, ENCLOSED, OWNER
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
@@ -57,7 +59,7 @@ def name_of(remark: Record) -> Cid:
 
 
 def is_never_shown(remark: Record) -> bool:
-    return is_part(remark) or sign_off_of(remark) is not None
+    return is_part(remark) or sign_off_of(remark) is not None or status_of(remark) is not None
 
 
 def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
@@ -67,7 +69,21 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
             [(tag.casefold(), rowid) for tag in remark.body.tags],
         )
+    remember_carried(db, remark)
     refresh_remarks(db, remark)
+
+
+def remember_carried(db: sqlite3.Connection, remark: Record) -> None:
+    """Remember an own comment that is a copy or has an enclosure. A later absence then means its deletion."""
+    comment, original = remark.body, original_of(remark)
+    if not isinstance(comment, Comment) or not (comment.encloses or original):
+        return
+    if remark.author != OWNER.get(db):
+        return
+    if comment.encloses:
+        ENCLOSED.of(comment.encloses).put(db, remark.item_id)
+    if original:
+        COPY_NAME.of(remark.item_id, original).put(db, name_of(remark))
 
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:

@@ -1,0 +1,118 @@
+"""`pkn questions`."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+import click
+
+from pkn_cli import options
+from pkn_cli.command import DefaultGroup
+from pkn_cli.context import App, typed
+from pkn_cli.output.amounts import age, count
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
+from pkn_cli.output.referrals import next_command
+from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
+from pkn_protocol.control.questions import (
+    CLOSE,
+    GROUP_TITLES,
+    QUESTIONS,
+    REOPEN,
+    SKIP,
+    UNSKIP,
+    Question,
+    QuestionFilter,
+)
+
+_DEFAULT_LIMIT, _MAX_LIMIT = 100, 1_000
+_MIN_TITLE = 16
+
+
+@click.group("questions", cls=DefaultGroup, default="list")
+def questions() -> None:
+    """List the questions that wait; close or skip one.
+
+    A question waits until its asker marks a solution or closes it. Another person's question also leaves the
+    list after 30 days without a comment.
+    """
+
+
+@questions.command(
+    "list",
+    prints="each question with its state, hint and next step, under You can help, Yours and Others.",
+    examples=["pkn questions", "pkn questions --all --team garden"],
+)
+@click.option("--all", "every", is_flag=True, help="Also the solved, closed, skipped and quiet ones.")
+@options.team()
+@options.limit(_DEFAULT_LIMIT, _MAX_LIMIT)
+def list_questions(app: App, every: bool, circle: str | None, limit: int) -> None:
+    """List the questions that wait, the last active first."""
+    found = app.answer(QUESTIONS, QuestionFilter(every, circle, limit))
+    if not found.questions:
+        app.note("there are no questions" if every else "no question waits; --all lists the others")
+    for number, (group, rows) in enumerate(groupby(found.questions, key=lambda question: question.group)):
+        if number:
+            click.echo()
+        click.echo(bold(GROUP_TITLES.get(group, harmless(group))))
+        for question in rows:
+            _print_row(question)
+    if found.more:
+        app.note(f"--limit N shows {count(found.more, 'more question')}")
+
+
+def _print_row(question: Question) -> None:
+    reference = item_ref(question.item)
+    asker = "" if question.conversation.own else f"{question.asker_in_words}, "
+    facts = harmless(f"({question.state}, {asker}{age(question.active)})")
+    title = title_of(question.title)
+    if room := columns():
+        title = clip(title, max(room - display_width(f"{reference}    {facts}"), _MIN_TITLE))
+    click.echo(f"{accent(reference)}  {title}  {dim(facts)}")
+    for line in filter(None, (question.hint, next_command(question))):
+        click.echo(dim(f"  {harmless(line)}"))
+
+
+def _print_outcome(app: App, question: Question, outcome: str) -> None:
+    app.say(f"{item_ref(question.item)}  {title_of(question.title)}  {outcome}")
+
+
+@questions.command(
+    "close", prints="the question's reference and title.", examples=["pkn questions close h2kq7xmv3a"]
+)
+@click.argument("question")
+def close(app: App, question: str) -> None:
+    """Close your question, since you need no more answers.
+
+    Its readers see "Closed.", and so do the people to whom it was passed on. The answers stay.
+    """
+    closed = app.answer(CLOSE.of(question))
+    _print_outcome(app, closed, "is closed")
+    app.note(f"to open it again: {typed(f'questions reopen {item_ref(closed.item)}')}")
+
+
+@questions.command(
+    "reopen",
+    prints="the question's reference, title and state.",
+    examples=["pkn questions reopen h2kq7xmv3a"],
+)
+@click.argument("question")
+def reopen(app: App, question: str) -> None:
+    """Open your closed question again."""
+    reopened = app.answer(REOPEN.of(question))
+    _print_outcome(app, reopened, f"is {harmless(reopened.state)}")
+
+
+@questions.command(
+    "skip", prints="the question's reference and title.", examples=["pkn questions skip h2kq7xmv3a"]
+)
+@click.argument("question")
+@click.option("--undo", is_flag=True, help="List it again.")
+def skip(app: App, question: str, undo: bool) -> None:
+    """Take another person's question off your list.
+
+    This holds on all your computers. Nobody else learns of it.
+    """
+    skipped = app.answer((UNSKIP if undo else SKIP).of(question))
+    _print_outcome(app, skipped, "is no longer skipped" if undo else "is off your list")

@@ -1,0 +1,90 @@
+"""Keeps the note of a solution for the readers of the question, if its writer has allowed that."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.questions import KeepRequest
+from pkn_protocol.control.remarks import CommentRequest, Remark
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.questions.facts import Side
+from pkn_protocol.questions.state import solution_of
+from pkn_protocol.questions.thread import Contribution, thread_of
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.referrals import SOLVED
+from pknd.base.errors import DomainError
+from pknd.finding.questions.enclosures import Enclosures
+from pknd.library.publishing.premises import Premise, goes_on, same_result
+from pknd.library.publishing.publisher import Made, Publisher
+from pknd.library.references import find_record
+from pknd.library.remarks.answer_notes import keeping_problem
+from pknd.library.remarks.service import Remarks
+from pknd.social.trust.audiences import readers_in_words
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.conversations import has_ended, kept_copies, read_side
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.states import current_version, state_of
+
+
+class _Plan(NamedTuple):
+    question: Held
+    side: Side
+    answer: Contribution
+    note: Cid
+    kept: Held | None
+    premises: tuple[Premise, ...]
+
+
+class KeptNotes:
+    def __init__(
+        self, env: Environment, publisher: Publisher, remarks: Remarks, enclosures: Enclosures
+    ) -> None:
+        self._store = env.store
+        self._publisher = publisher
+        self._remarks = remarks
+        self._enclosures = enclosures
+
+    async def keep(self, ref: str, request: KeepRequest) -> Remark:
+        """Mark the answer `ref` as the solution and keep its note in one commit, unless that is done."""
+        plan = await self._store.read(partial(self._plan, ref=ref))
+        audience = plan.side.audience or ""
+        made: list[Made] = []
+        if plan.kept is None:
+            made = await self._enclosures.keep(plan.note, plan.answer, audience, plan.premises)
+        note = made[0].record if plan.kept is None else plan.kept.record
+        solution = solution_of(plan.side)
+        if solution and solution.name == plan.answer.post.name and not request.text:
+            if made:
+                await self._publisher.commit(made)
+            remark = self._remarks.told(note, plan.question, unchanged=not made)
+        else:
+            mark = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
+            remark = await self._remarks.comment(cid_text(plan.answer.post.name), mark, beside=made)
+        readers = readers_in_words(self._publisher.people, audience)
+        notice = f"the note {body_of(note).title!r} is kept for {readers}"
+        return replace(remark, warnings=(notice, *remark.warnings))
+
+    def _plan(self, db: sqlite3.Connection, ref: str) -> _Plan:
+        view, record = self._publisher.people, find_record(db, ref).record
+        question = current_version(db, record.item_id)
+        side = read_side(db, record.item_id)
+        answer = thread_of(side).get(name_of(record))
+        if question is None or question.record.kind != "question" or answer is None:
+            raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
+        problem, note = keeping_problem(db, view, side, answer), answer.note
+        if problem or note is None:
+            raise DomainError(
+                ErrorCode.CONFLICT, f"{problem}, so nothing was written", "mark it as solved only"
+            )
+        kept = next(iter(kept_copies(db, note, view.me)), None)
+        if kept and state_of(db, kept.record.item_id).is_trashed:
+            step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(kept.record.item_id)})
+            raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
+        is_due = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
+        return _Plan(question, side, answer, note, kept, (goes_on(state_of(db, side.item)), is_due))

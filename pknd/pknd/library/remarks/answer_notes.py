@@ -1,0 +1,245 @@
+"""The notes that come with answers: where each is, whose it is, and which acts delete it."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator
+
+from pkn_protocol.control.comments import GONE, HERE, PRIVATE, WAITING, AnswerNote
+from pkn_protocol.control.referrals import NoteOrigin
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.questions.crossing import addressee_of
+from pkn_protocol.questions.facts import Post, Side
+from pkn_protocol.questions.state import progress_of
+from pkn_protocol.questions.thread import Contribution, thread_of
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.referrals import is_enclosure, is_kept, readers_of, referral_in
+from pknd.library.remarks.onward import read_other_side
+from pknd.social.circles.read_only import only_reads
+from pknd.social.trust.audiences import readers_in_words
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.conversations import comment_with, has_ended, kept_copies, read_side
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.states import current_version, owner_of, state_of
+
+KEEPING_READERS = ("circle", "trusted")
+"""The kinds of audience for which an asker can keep a note."""
+
+
+def answer_note(
+    db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution
+) -> AnswerNote | None:
+    """Describe the note of an answer as the user can have it."""
+    note, post = answer.note, answer.post
+    if note is None:
+        return None
+    kept = next((held for held in kept_copies(db, note, side.owner) if held.head and held.shown), None)
+    readable = _enclosure(db, post) or kept
+    if readable is not None:
+        return AnswerNote(
+            HERE,
+            cid_text(readable.record.item_id),
+            body_of(readable.record).title,
+            for_readers=post.comment.for_readers,
+            can_keep=not kept and not keeping_problem(db, view, side, answer),
+            kept=cid_text(kept.record.item_id) if kept else None,
+        )
+    if has_ended(db, note):
+        return AnswerNote(GONE, notice="The note was deleted")
+    sender = view.name(post.author)[0]
+    reader = _reader_of(side, post)
+    if view.me in (reader, post.author):
+        waits_for = "your other computer" if post.author == view.me else sender
+        notice = f"The note arrives when {waits_for} is online"
+        return AnswerNote(WAITING, notice=notice, for_readers=post.comment.for_readers)
+    recipient = _recipient(view, side, post)
+    holders = [recipient, sender] if answer.carrier else list(dict.fromkeys((recipient, _name(view, reader))))
+    notice = f"{answer.speaker or sender} sent {recipient} a note. Only {' and '.join(holders)} can read it"
+    return AnswerNote(PRIVATE, notice=notice, for_readers=post.comment.for_readers)
+
+
+def keeping_problem(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution) -> str:
+    """Say why the user cannot keep an answer's note for the question's readers. Empty if they can."""
+    audience = side.audience or ""
+    if side.owner != view.me or side.referral is not None:
+        return "only the person who asked can keep a note"
+    if answer.note is None or answer.post.author == view.me:
+        return "this answer has brought you no note"
+    if readers_of(side.audience) not in KEEPING_READERS or audience == "private":
+        return "a note can be kept only for a team or for your trusted people"
+    if not answer.post.comment.for_readers:
+        return f"{answer.speaker or _name(view, answer.post.author)} sent this note for you only"
+    if not may_write(view, audience):
+        return f"you cannot add notes to {readers_in_words(view, audience)}"
+    if side.has_ended or has_ended(db, answer.note):
+        return "the note was deleted"
+    if _enclosure(db, answer.post) is None:
+        return f"the note arrives when {_name(view, answer.post.author)} is online"
+    return ""
+
+
+def may_write(view: PeopleView, audience: str | None) -> bool:
+    return audience not in view.left and not only_reads(view, audience)
+
+
+def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
+    """Name the person whose words the author of a referral, a passed-on note or a kept note only carries."""
+    item = version.body
+    if not isinstance(item, Item) or item.derived_from is None:
+        return None
+    if referral := referral_in(version):
+        return referral.asker
+    if not (is_enclosure(version) or is_kept(version)):
+        return None
+    # Release 0.7 named the writer only in the comment.
+    comment = None if item.speaker else comment_with(db, version.item_id, version.author)
+    return comment.body.speaker if comment and isinstance(comment.body, Comment) else item.speaker
+
+
+def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> NoteOrigin | None:
+    """Find the writer and the answer of an enclosure or a kept note."""
+    if not (is_enclosure(version) or is_kept(version)):
+        return None
+    item, speaker = body_of(version), speaker_of(db, version)
+    sender = owner_of(db, version.item_id) or version.author
+    if is_kept(version):
+        answer = comment_with(db, item.links[0]) if item.links else None
+    else:
+        answer = comment_with(db, version.item_id, sender)
+    question = current_version(db, answer.item_id) if answer else None
+    writer, carrier = speaker or _name(view, sender), _name(view, sender) if speaker else None
+    if answer is None or question is None:
+        return NoteOrigin(writer, carrier, kept=is_kept(version))
+    other = read_other_side(db, view, question.record, name_of(answer))
+    can_reply = answer.author != view.me and not (speaker and other and other.problem)
+    return NoteOrigin(
+        writer,
+        carrier,
+        cid_text(answer.item_id),
+        cid_text(name_of(answer)),
+        kept=is_kept(version),
+        reply_name=writer if can_reply else None,
+    )
+
+
+def warn_of_carried_text(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
+    """Tell the writer of a sent note that an edit does not reach its copies."""
+    comment = comment_with(db, version.item_id, view.me) if is_enclosure(version) else None
+    if comment is None or not isinstance(comment.body, Comment):
+        return ()
+    question = current_version(db, comment.item_id)
+    other = question and read_other_side(db, view, question.record, comment.body.about)
+    if other and comment.body.onward:
+        return (f"{other.name} keeps the earlier text until you delete your answer",)
+    if comment.body.for_readers:
+        return ("a copy for the question's readers keeps the earlier text until you delete your answer",)
+    return ()
+
+
+def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
+    """Tell that a comment on a passed-on note does not reach its writer."""
+    speaker = speaker_of(db, version) if version.kind == "note" else None
+    return (f"{speaker} does not get it; reply to the answer that brought this note",) if speaker else ()
+
+
+def warn_of_lost_notes(
+    db: sqlite3.Connection, view: PeopleView, item: Cid, dropped: Collection[Record] | None = None
+) -> Iterator[str]:
+    """Name the received and kept notes that go when a question or referral ends or gets other readers.
+
+    With `dropped`, only these of its versions and comments are deleted.
+    """
+    if state_of(db, item).kind != "question":
+        return
+    side = read_side(db, item)
+    for answer in thread_of(side).values():
+        if answer.note is None or has_ended(db, answer.note):
+            continue
+        fate = "is deleted too" if dropped is None else _fate(side, answer, dropped)
+        if not fate:
+            continue
+        is_for_me = side.owner == view.me and side.referral is None and answer.post.author != view.me
+        advice = "; to keep it, make a private copy first" if is_for_me else ""
+        yield f"{_described(db, view, side, answer)} {fate}{advice}"
+        for kept in kept_copies(db, answer.note, side.owner):
+            yield _kept_fate(view, side, kept, fate)
+
+
+def warn_of_kept_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
+    """Tell that a question in the trash stays with the people who got it from a friend."""
+    if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
+        return
+    for answer in thread_of(side).values():
+        if answer.note and answer.carrier:
+            note = _described(db, view, side, answer)
+            yield f"the people to whom it was passed on keep the question, since {note} would go with it"
+            return
+
+
+def _fate(side: Side, answer: Contribution, dropped: Collection[Record]) -> str:
+    """Say whether a note goes with some records. A referral ends with the version that it quotes."""
+    if answer.post.name in map(name_of, (record for record in dropped if not record.is_item)):
+        return "is deleted too"
+    versions = {record.id for record in dropped if record.is_item}
+    if not versions or answer.carrier is None or side.referral is not None:
+        return ""
+    for way in progress_of(side):
+        if (way.carrier, way.referral) == (answer.carrier, answer.post.comment.via):
+            return "is deleted too" if way.quoted in versions else ""
+    # Only the asker learns which version was quoted, and not from release 0.7.
+    return "may be deleted too"
+
+
+def _kept_fate(view: PeopleView, side: Side, kept: Held, fate: str) -> str:
+    audience = kept.record.audience or ""
+    note = f"the note {body_of(kept.record).title!r} that was kept for {readers_in_words(view, audience)}"
+    if side.owner == view.me and not may_write(view, audience):
+        return f"{note} stays, since you can no longer write there; ask an admin to erase it"
+    return f"{note} {fate}"
+
+
+def _described(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution) -> str:
+    held = _enclosure(db, answer.post)
+    note = f"the note {body_of(held.record).title!r}" if held else "a note"
+    writer = answer.speaker or _name(view, answer.post.author)
+    recipient = _recipient(view, side, answer.post)
+    return f"{note} from {writer}" if recipient == "you" else f"{note} that {writer} sent {recipient}"
+
+
+def _enclosure(db: sqlite3.Connection, post: Post) -> Held | None:
+    held = current_version(db, post.comment.encloses) if post.comment.encloses else None
+    is_sent = (
+        held is not None and held.record.author == post.author and only_member(held.record.audience or "")
+    )
+    return held if is_sent else None
+
+
+def _reader_of(side: Side, post: Post) -> AuthorId | None:
+    """Find the person for whom a comment's own enclosure is sealed."""
+    if post.comment.speaker:
+        return addressee_of(side, post)
+    if post.author != side.owner:
+        return side.owner
+    parent = side.posts.get(post.comment.about)
+    while parent and parent.author == side.owner and parent.time < post.time:
+        post, parent = parent, side.posts.get(parent.comment.about)
+    return parent.author if parent else None
+
+
+def _recipient(view: PeopleView, side: Side, post: Post) -> str:
+    """Name the last reader of a comment's note."""
+    if not post.comment.onward:
+        return _name(view, _reader_of(side, post))
+    if side.referral:
+        return side.referral.asker
+    parent = side.posts.get(post.comment.about)
+    return (parent and parent.comment.speaker) or "the answer's writer"
+
+
+def _name(view: PeopleView, person: AuthorId | None) -> str:
+    if person is None:
+        return "the answer's writer"
+    return "you" if person == view.me else view.name(person)[0]

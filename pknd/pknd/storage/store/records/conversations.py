@@ -1,0 +1,147 @@
+"""Reading the facts that the rules in `pkn_protocol.questions` take (SPEC, Questions)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.questions.duties import Carried, Passage
+from pkn_protocol.questions.facts import Side
+from pkn_protocol.questions.state import progress_of
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.referrals import SOLVED, is_kept, original_of, referral_in
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.lookup import BY_COLLEAGUE, BY_KNOWN, Held, decoded, get, versions
+from pknd.storage.store.records.remarks import REMARKS
+from pknd.storage.store.records.states import current_version, owner_of, state_of
+from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
+
+_BY_SOLVER = (
+    "author IN (SELECT answer.author FROM record AS mark CROSS JOIN named_id ON named_id.record = mark.rowid"  # noqa: S608
+    " CROSS JOIN record AS answer ON answer.id = named"
+    f" WHERE mark.item = ?1 AND mark.author = ?2 AND mark.mark = '{SOLVED}')"
+)
+_COMMENTS = (
+    f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {REMARKS} AND understood"  # noqa: S608
+    f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_SOLVER})"
+)
+"""SQL for the comments that can bear on a conversation. Strangers can write any number on a public one."""
+
+
+def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) -> Side:
+    """Read a question or referral. Of strangers' public comments it has only those in `also`."""
+    state, held = state_of(db, item), current_version(db, item)
+    rows = [(decoded(block), received) for block, received in db.execute(_COMMENTS, (item, state.owner))]
+    comments = {record.id: record for record in (*also, *(record for record, _ in rows))}
+    return Side(
+        item,
+        held.record if held else None,
+        state.owner,
+        tuple(comments.values()),
+        {record.id: received for record, received in rows},
+        frozenset(dropped_versions(db, item)),
+        has_ended=has_ended(db, item),
+        is_trashed=state.is_trashed,
+    )
+
+
+def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[Passage, ...]:
+    """Read the user's items that may be referrals of a question, the oldest first."""
+    reported = [way.referral for way in progress_of(question) if way.carrier == me]
+    linking = [item for item in _linking(db, question.item, "question") if owner_of(db, item) == me]
+    passages = []
+    for item in dict.fromkeys((*linking, *reported)):
+        held = [version.record for version in versions(db, item)]
+        if item in reported or any(question_of(version) == question.item for version in held):
+            own = tuple(version for version in held if version.author == me)
+            written = frozenset(map(Cid, COPIED_ANSWER.of(item, "").members(db).values()))
+            passages.append(Passage(read_side(db, item), own, written))
+    return tuple(passages)
+
+
+def read_carried(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Carried:
+    """Read a question with all that its go-between's duties depend on."""
+    question = read_side(db, item)
+    passages = read_passages(db, question, me)
+    sides = (question, *(passage.side for passage in passages))
+    onward = [name for side in sides for name, post in side.posts.items() if post.comment.onward]
+    return Carried(
+        question,
+        passages,
+        retracted=frozenset(name for name in originals_in(sides, me) if is_retracted(db, name)),
+        forbidden=frozenset(name for name in onward if _is_forbidden(db, name, me)),
+        copy_names={
+            Cid(bytes.fromhex(original)): Cid(name)
+            for side in sides
+            for original, name in COPY_NAME.of(side.item, "").members(db).items()
+        },
+    )
+
+
+def originals_in(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
+    """Collect the names of the comments that a go-between has copied."""
+    copies = (record for side in sides for record in side.comments if record.author == carrier)
+    return set(filter(None, map(original_of, copies)))
+
+
+def question_of(version: Record) -> Cid | None:
+    """Return the question that a version of a referral names."""
+    return next(iter(body_of(version).links), None) if referral_in(version) else None
+
+
+def comment_with(db: sqlite3.Connection, note: Cid, author: AuthorId | None = None) -> Record | None:
+    """Find the comment that encloses a note. Anybody can name it, so its `author` is given where known."""
+    rows = db.execute(
+        "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE brings = ?1"
+        " UNION SELECT record FROM named_id WHERE named = ?1)"
+        " AND +kind = 'comment' AND +shown AND +author = coalesce(?2, author) ORDER BY +time, +id",
+        (note, author),
+    )
+    comments = (decoded(block) for (block,) in rows.fetchall())
+    return next(
+        (found for found in comments if isinstance(found.body, Comment) and found.body.encloses == note), None
+    )
+
+
+def kept_copies(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[Held]:
+    """List the notes that an asker has kept of an enclosure, the oldest first. Some may be in the trash."""
+    items = (item for item in _linking(db, note, "note") if owner_of(db, item) == asker)
+    notes = (held for item in items if not has_ended(db, item) and (held := current_version(db, item)))
+    return [held for held in notes if is_kept(held.record) and body_of(held.record).links[:1] == (note,)]
+
+
+def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) -> bool:
+    """Tell whether a record was deleted. After a restore or on a new device it may only be missing."""
+    query = "SELECT 1 FROM retracted WHERE item = ? AND author = coalesce(?, author)"
+    return bool(db.execute(query, (name, by)).fetchone()) and not (get(db, name) or current_version(db, name))
+
+
+def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item was retracted or erased, and so has lost its comments."""
+    return is_retracted(db, item) or state_of(db, item).ended is not None
+
+
+def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:
+    """Tell whether an item, or a version of it, was taken from its readers for good. The trash is not."""
+    is_dropped = version is not None and version in dropped_versions(db, item)
+    return is_dropped or is_deleted(db, item) or new_item_of(db, item) is not None
+
+
+def _linking(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
+    rows = db.execute(
+        "SELECT item FROM link CROSS JOIN record ON record.rowid = link.record"
+        " WHERE target = ? AND +kind = ? AND is_derived GROUP BY item ORDER BY min(time), item",
+        (target, kind),
+    )
+    return [Cid(item) for (item,) in rows]
+
+
+def _is_forbidden(db: sqlite3.Connection, original: Cid, me: AuthorId) -> bool:
+    query = (
+        "SELECT 1 FROM named_id CROSS JOIN record ON record.rowid = named_id.record"
+        " WHERE named = ? AND +kind = 'retraction' AND +author = ?"
+    )
+    return DELETED_ANSWER.of(original).exists(db) or bool(db.execute(query, (original, me)).fetchone())

@@ -1,0 +1,84 @@
+"""Shapes of the list of questions, and of the acts that end a conversation or keep its note."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.referrals import Conversation, Passing
+from pkn_protocol.control.remarks import Remark
+from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.values import dataclass
+
+HELP, YOURS, OTHERS = "help", "yours", "others"
+GROUP_TITLES = {HELP: "You can help", YOURS: "Yours", OTHERS: "Others"}
+SEND_NOTE, PASS_ON, ANSWER, READ, WAIT = "send-note", "pass-on", "answer", "read", "wait"
+
+
+@dataclass(frozen=True, slots=True)
+class QuestionFilter:
+    all: bool = False
+    """Also the questions that are solved, closed or skipped, and other people's after 30 quiet days."""
+    audience: str | None = None
+    limit: int = between(1, 1_000, 100)
+    hints: bool = True
+    """Search for the people and notes that may answer. Without it the list is quicker."""
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """One conversation. `item` is the question, or the referral for a person to whom it was passed on.
+
+    `state` is open, answered, solved or closed, and `group` is help, yours or others. `act` is the next
+    step: send-note, pass-on, answer, read or wait; it is empty if the question no longer waits.
+    """
+
+    item: str
+    title: str
+    state: str
+    group: str
+    asker: str
+    """The asker's name, or "you"."""
+    carrier: str | None
+    """The name of the person who passed it on to the user."""
+    audience: str
+    time: int
+    active: int
+    """The time of its last version or comment."""
+    answers: int
+    hint: str
+    act: str
+    conversation: Conversation
+    passing: Passing | None = None
+
+    @property
+    def asker_in_words(self) -> str:
+        return f"{self.asker}, through {self.carrier}" if self.carrier else self.asker
+
+
+@dataclass(frozen=True, slots=True)
+class Questions:
+    """By group, and the last active first. `more` counts the questions beyond the limit."""
+
+    questions: tuple[Question, ...]
+    more: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class KeepRequest:
+    """`text` and `onward` are those of the mark `solved`, which is written unless the answer has it."""
+
+    text: str = ""
+    onward: bool = False
+
+
+QUESTIONS = Route("GET /v1/questions", QuestionFilter, Questions, "List questions")
+CLOSE = Route("PUT /v1/questions/{item}/closed", NOTHING, Question, "Close the user's question")
+REOPEN = Route("DELETE /v1/questions/{item}/closed", NOTHING, Question, "Reopen the user's question")
+SKIP = Route("PUT /v1/questions/{item}/skipped", NOTHING, Question, "Hide another person's question")
+UNSKIP = Route("DELETE /v1/questions/{item}/skipped", NOTHING, Question, "List a skipped question again")
+KEEP = Route(
+    "POST /v1/comments/{comment}/keep",
+    KeepRequest,
+    Remark,
+    "Mark a solution, and keep its note for the question's readers",
+    status=201,
+    large=True,
+)

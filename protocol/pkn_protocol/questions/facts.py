@@ -1,0 +1,115 @@
+"""The facts that the rules of a conversation take (SPEC, Questions)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import field
+from functools import cached_property
+from typing import NamedTuple, Protocol
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Comment, Item, Record, Referral
+from pkn_protocol.records.referrals import referral_in
+from pkn_protocol.values import dataclass
+
+
+class People(Protocol):
+    """The user's knowledge of people and teams."""
+
+    @property
+    def me(self) -> AuthorId: ...
+
+    @property
+    def steps(self) -> Mapping[AuthorId, int]:
+        """Each person's distance. Friends and colleagues have 1."""
+
+    @property
+    def known(self) -> Collection[AuthorId]: ...
+
+    @property
+    def blocked(self) -> Collection[AuthorId]: ...
+
+    @property
+    def circles(self) -> Collection[str]:
+        """The teams that the user is in."""
+
+    @property
+    def left(self) -> Collection[str]:
+        """The teams that the user was in."""
+
+    @property
+    def removed(self) -> Collection[tuple[AuthorId, DeviceId]]: ...
+
+    def readers(self, audience: str) -> frozenset[AuthorId]:
+        """Return the other people who read what the user writes for an audience."""
+
+
+class Post(NamedTuple):
+    """A comment in its current version. `name` and `time` are those of its first version."""
+
+    name: Cid
+    time: int
+    record: Record
+    comment: Comment
+
+    @property
+    def author(self) -> AuthorId:
+        return self.record.author
+
+
+@dataclass(frozen=True)
+class Side:
+    """One item of a conversation, the question or a referral, with the comments that are held of it."""
+
+    item: Cid
+    version: Record | None = None
+    """Its current version. None if it is missing or deleted."""
+    owner: AuthorId | None = None
+    comments: tuple[Record, ...] = ()
+    """All versions that have effect, in any order."""
+    arrivals: Mapping[Cid, int] = field(default_factory=dict)
+    """When each comment arrived. No mark counts as later than that."""
+    dropped: frozenset[Cid] = frozenset()
+    """The versions and comments that a drop has deleted."""
+    has_ended: bool = False
+    """It was retracted, erased or moved. An item that is only missing has not ended."""
+    is_trashed: bool = False
+
+    @property
+    def audience(self) -> str | None:
+        return self.version.audience if self.version else None
+
+    @property
+    def referral(self) -> Referral | None:
+        return referral_in(self.version) if self.version else None
+
+    @property
+    def relays(self) -> bool:
+        return self.version is not None and isinstance(self.version.body, Item) and self.version.body.relays
+
+    @cached_property
+    def by_id(self) -> Mapping[Cid, Record]:
+        return {record.id: record for record in self.comments}
+
+    @cached_property
+    def posts(self) -> Mapping[Cid, Post]:
+        """The current comments by name, oldest first, without statuses."""
+        return {post.name: post for post in self._current if post.comment.status is None}
+
+    @cached_property
+    def statuses(self) -> tuple[Post, ...]:
+        """The reports of go-betweens, oldest first."""
+        return tuple(post for post in self._current if post.comment.status is not None)
+
+    @cached_property
+    def _current(self) -> list[Post]:
+        replaced = {(record.author, old) for record in self.comments for old in record.replaces}
+        newest: dict[Cid, Post] = {}
+        for record in sorted(self.comments, key=lambda record: (record.time, record.id)):
+            name = record.replaces[0] if record.replaces else record.id
+            first = self.by_id.get(name, record)
+            # Nobody edits another person's comment by naming it.
+            counts = first.author == record.author and (record.author, record.id) not in replaced
+            if counts and isinstance(record.body, Comment):
+                newest[name] = Post(name, first.time, record, record.body)
+        return sorted(newest.values(), key=lambda post: (post.time, post.name))

@@ -1,0 +1,114 @@
+"""The state of a question, and the progress that its go-betweens report (SPEC, Questions, State)."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from pkn_protocol.questions.facts import People, Post, Side
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.referrals import CLOSED, ENDED, REFERRED, SOLVED
+
+
+class State(StrEnum):
+    OPEN = "open"
+    ANSWERED = "answered"
+    SOLVED = "solved"
+    CLOSED = "closed"
+
+    @property
+    def waits(self) -> bool:
+        return self in (State.OPEN, State.ANSWERED)
+
+
+class Choice(NamedTuple):
+    """The asker's newest mark `solved`, with the answer that it names as that is now."""
+
+    mark: Post
+    answer: Post | None
+
+    @property
+    def holds(self) -> bool:
+        """An edit of the answer ends the mark, as its deletion does."""
+        return self.answer is not None and self.mark.comment.base == (self.answer.record.id,)
+
+
+class Progress(NamedTuple):
+    """A go-between's word that she passed the question on."""
+
+    carrier: AuthorId
+    referral: Cid
+    quoted: Cid
+    time: int
+    has_ended: bool
+
+
+def state_of(side: Side, people: People) -> State:
+    """Compute the state of a question. A referral has its question's, as its go-between reports it."""
+    reported = reported_on(side)
+    if closings(side) or CLOSED in reported:
+        return State.CLOSED
+    if solution_of(side) or SOLVED in reported:
+        return State.SOLVED
+    return State.ANSWERED if answers_on(side, people) else State.OPEN
+
+
+def answers_on(side: Side, people: People) -> list[Post]:
+    """List the comments of known people other than the asker. All readers of a sealed question are known."""
+    return [
+        post
+        for post in side.posts.values()
+        if post.author != side.owner
+        and post.author not in people.blocked
+        and (side.audience is not None or post.author in people.known)
+    ]
+
+
+def closings(side: Side) -> list[Post]:
+    return _marks(side, CLOSED)
+
+
+def choice_of(side: Side) -> Choice | None:
+    """Find the asker's choice of a solution. An earlier one does not return when the newest has ended."""
+    marks = _marks(side, SOLVED)
+    if not marks:
+        return None
+    mark = max(marks, key=lambda post: (date_of(side, post), post.record.time, post.name))
+    chosen = mark.comment.base[0] if len(mark.comment.base) == 1 else None
+    version = side.by_id.get(chosen) if chosen else None
+    name = version.replaces[0] if version and version.replaces else chosen
+    return Choice(mark, side.posts.get(name) if name else None)
+
+
+def solution_of(side: Side) -> Post | None:
+    choice = choice_of(side)
+    return choice.answer if choice and choice.holds else None
+
+
+def date_of(side: Side, post: Post) -> int:
+    """Date a mark. One from a clock that ran ahead must not outrank the later ones."""
+    return min(post.time, side.arrivals.get(post.name, post.time))
+
+
+def reported_on(referral: Side) -> set[str]:
+    """Collect the statuses that a referral's own go-between has put on it."""
+    if referral.referral is None:
+        return set()
+    return {post.comment.status or "" for post in referral.statuses if post.author == referral.owner}
+
+
+def progress_of(question: Side) -> list[Progress]:
+    """List the referrals that the statuses on a question report, oldest first."""
+    found: dict[tuple[AuthorId, Cid], Progress] = {}
+    for post in question.statuses:
+        status, base = post.comment.status, post.comment.base
+        if status not in (REFERRED, ENDED) or len(base) != 2:
+            continue
+        key = (post.author, base[0])
+        progress = found.get(key, Progress(post.author, base[0], base[1], post.time, has_ended=False))
+        found[key] = progress._replace(has_ended=progress.has_ended or status == ENDED)
+    return list(found.values())
+
+
+def _marks(side: Side, mark: str) -> list[Post]:
+    return [post for post in side.posts.values() if post.author == side.owner and post.comment.mark == mark]
