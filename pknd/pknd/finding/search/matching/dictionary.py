@@ -20,6 +20,11 @@ def right_words(words: Collection[str], lang: str) -> set[str]:
     return {word for word in words if _entry(word, lang).encode() in _word_list(lang)}
 
 
+def is_listed(word: str, lang: str) -> bool:
+    """Tell whether the dictionary has a normalised word in this very form."""
+    return f'"{word}"'.encode() in _word_list(lang)
+
+
 @lru_cache(maxsize=3)
 def _word_list(lang: str) -> bytes:
     """Load a dictionary as words between quotes, up to 6 MB. The library would keep tens of MB of objects."""

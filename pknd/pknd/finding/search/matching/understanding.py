@@ -1,4 +1,4 @@
-"""Parsing and expansion of a typed query: word prefixes, compounds and spelling corrections."""
+"""Parsing and expansion of a typed query: word prefixes, accents, compounds and spelling corrections."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from pkn_protocol.text.languages import guess_language, primary
 from pkn_protocol.text.vocabulary import listed_form
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching import dictionary
+from pknd.finding.search.matching.accents import accented_stems, with_any_accents
 from pknd.finding.search.matching.compounds import Parted, joined, parted
 from pknd.finding.search.matching.local import admitted
 from pknd.finding.search.matching.texts import TextOf
@@ -169,7 +170,7 @@ def understand(
     suggests: bool = True,
     widen: Callable[[Query], Query | None] | None = None,
 ) -> Understood:
-    """Parse a query that has no filters, and add prefix matches, compounds and spelling corrections.
+    """Parse a query that has no filters, and add prefixes, accents, compounds and spelling corrections.
 
     A query `is_remote` if a peer sent it. `suggests` also seeks the spellings that are only offered.
 
@@ -182,11 +183,12 @@ def understand(
     def complete(beginning: str) -> set[int]:
         if is_remote and (len(beginning) < MIN_PEER_PREFIX_CHARS or len(completions) >= MAX_PEER_PREFIXES):
             return set()
-        completions[beginning] = index.completions(beginning)
-        return stems_of_words(completions[beginning], langs)
+        completions[beginning] = found = index.completions(beginning)
+        return stems_of_words(found, langs) | accented_stems(found, langs, index)
 
     query = parse_query(words, langs, complete)
-    query = joined(index, replace(query, other_words=tuple(chain(*completions.values()))), langs)
+    query = replace(query, other_words=tuple(chain(*completions.values())))
+    query = joined(index, with_any_accents(query, langs, index), langs)
     index.look_up((*query.keys, name_of(title_key(words))))
     unknown = unknown_words(query, index)
     in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)

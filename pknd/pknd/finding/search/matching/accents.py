@@ -1,0 +1,63 @@
+"""Expansion of a query by its words' spellings with and without accents (SPEC, Search, Accents)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+
+from pkn_protocol.search.query import Query
+from pkn_protocol.text.accents import Respelling, respellings
+from pkn_protocol.text.inflection import word_stems
+from pkn_protocol.text.normal import without_accents
+from pknd.finding.search.matching.dictionary import is_listed
+from pknd.storage.store.index.comments import have_comments
+from pknd.storage.store.index.index import IndexReader
+
+
+def with_any_accents(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
+    """Give each word the stems of its other spellings. An `index` limits them to those that it has."""
+    stems: dict[str, frozenset[int]] = {}
+    spellings: list[str] = []
+    for term in (*query.terms, *query.excluded):
+        if term.is_stop_word or term.stems == term.local:
+            continue
+        plain = without_accents(term.word)
+        candidates = respellings(plain, langs)
+        if index is not None:
+            candidates = [found for found in candidates if _is_indexed(found, index) and _may_be_meant(found)]
+        more = {found.stem for found in candidates}
+        if plain != term.word:
+            more |= word_stems(plain, langs)
+        if more - term.stems:
+            stems[term.word] = frozenset(more)
+            spellings += [plain, *(found.word for found in candidates)]
+    if not stems:
+        return query
+    excluded = Query("", query.excluded).also_matching(stems).terms
+    return replace(query.also_matching(stems, spellings), excluded=excluded)
+
+
+def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
+    """Return the further stems of words from the word lists, which have lost their accents."""
+    candidates = [found for word in words for found in respellings(word, langs)]
+    indexed = index.held(found.stem for found in candidates)
+    return {found.stem for found in candidates if found.stem in indexed and _may_be_meant(found)}
+
+
+def _is_indexed(spelling: Respelling, index: IndexReader) -> bool:
+    return bool(index.held([spelling.stem])) or have_comments(index, frozenset([spelling.stem]))
+
+
+def _may_be_meant(spelling: Respelling) -> bool:
+    """Accept a real word, and any spelling of letters that are no word without accents.
+
+    `arteria` is right as it is, and its false spelling with í has the stem of `arte`.
+    """
+    plain = without_accents(spelling.word)
+    is_plain_word = _is_word(plain, spelling.lang) or _is_word(plain, "en")
+    return not is_plain_word or _is_word(spelling.word, spelling.lang)
+
+
+def _is_word(word: str, lang: str) -> bool:
+    # The Spanish dictionary has no plurals.
+    return is_listed(word, lang) or (word.endswith("s") and is_listed(word[:-1], lang))

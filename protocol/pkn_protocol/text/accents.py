@@ -1,0 +1,68 @@
+"""Spellings of a word with other accents (SPEC, Search, Accents).
+
+Stemmers tell endings by their accents, so `sécurité` and `securite` have different stems.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from pkn_protocol.caches import word_cache
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
+from pkn_protocol.text.languages import primary
+from pkn_protocol.text.normal import without_accents
+
+_ACCENTED = {
+    "de": ("ä", "ö", "ü", "é"),
+    "es": ("á", "é", "í", "ó", "ú"),
+    "fr": ("é", "è", "ê", "ë", "à", "â", "î", "ï", "û"),
+    "it": ("à", "è", "é", "ì", "ò", "ù"),
+    "pt": ("á", "â", "ã", "é", "ê", "í", "ó", "ô", "õ", "ú", "ç", "çã", "çõ"),
+}
+"""The letters that can change a stem. One of them in a word gives all stems of the dictionaries' words."""
+_ENDING_CHARS = 11
+
+
+class Respelling(NamedTuple):
+    """A word with an accent in its ending, and its stem in a language."""
+
+    word: str
+    lang: str
+    stem: int
+
+
+def respellings(word: str, langs: Collection[str]) -> list[Respelling]:
+    """List the spellings of a normal word that have another stem than it has without accents.
+
+    Most of them are no words.
+    """
+    spoken = sorted(_ACCENTED.keys() & map(primary, langs))
+    return [found for lang in spoken for found in _respellings(without_accents(word), lang)]
+
+
+@word_cache(maxsize=2048)
+def _respellings(plain: str, lang: str) -> tuple[Respelling, ...]:
+    if not (plain.isascii() and plain.isalpha()):
+        return ()
+    local = LocalStemmer(lang) if lang in LOCAL_STEMMERS else None
+
+    def stems_of(word: str) -> list[int]:
+        return [local.stem_of(word)] if local else analyse(word, lang)
+
+    plain_stems = stems_of(plain)
+    return tuple(
+        Respelling(word, lang, stem)
+        for word in _with_one_accent(plain, lang)
+        for stem in stems_of(word)
+        if stem not in plain_stems
+    )
+
+
+def _with_one_accent(plain: str, lang: str) -> Iterator[str]:
+    for accented in _ACCENTED[lang]:
+        letters = without_accents(accented)
+        for at in range(max(0, len(plain) - _ENDING_CHARS), len(plain)):
+            if plain.startswith(letters, at):
+                yield plain[:at] + accented + plain[at + len(letters) :]
