@@ -34,6 +34,7 @@ BY_NAME = (
     "fanout_simulation",
     "far_search",
     "findable",
+    "following",
     "holding",
     "large_team",
     "may_know",

@@ -6,12 +6,13 @@ In a parameter that names an item or a person, a line number of the last list be
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any
 
 import click
 
 from pkn_cli.completing import COMPLETED
-from pkn_cli.context import WRITTEN, Answered, App
+from pkn_cli.context import EDITED, WRITTEN, Answered, App
 from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item, numbered_person
 from pkn_protocol.control.references import without_address
@@ -125,16 +126,19 @@ class PknCommand(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING:
             _check_readers(ctx)
+        result = None
         try:
-            return super().invoke(ctx)
-        except Answered:
-            return None
-        except (Failure, click.Abort, KeyboardInterrupt) as error:
-            if (written := ctx.meta.pop(WRITTEN, None)) is not None:
+            with suppress(Answered):
+                result = super().invoke(ctx)
+        except BaseException as error:
+            if EDITED in ctx.meta or WRITTEN in ctx.meta:
                 from pkn_cli.writing import keep_written
 
-                keep_written(written, error)
+                keep_written(ctx, error)
             raise
+        for file in ctx.meta.pop(EDITED, ()):
+            file.remove()
+        return result
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         formatter.write_paragraph()

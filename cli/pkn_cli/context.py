@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from pkn_protocol.control.routes import Request, Result, Route
 
 
+EDITED = "pkn.edited"
+"""Key of the editor's files in click's `meta`."""
 WRITTEN = "pkn.written"
 """Key of the text that the user wrote in the editor, in the context of a command."""
 

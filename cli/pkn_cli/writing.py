@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
-import tempfile
 from collections.abc import Sequence
 
 import click
 
-from pkn_cli.context import WRITTEN
+from pkn_cli.context import EDITED, WRITTEN
+from pkn_cli.editor import EditorFile, open_editor
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.terminal import is_terminal
 
@@ -83,29 +83,57 @@ def text_from_editor(before: str = "", *, may_stay: bool = False) -> str:
             "name a file, or - for standard input",
             status=Exit.WRONG_USAGE,
         )
-    after = click.edit(before, extension=".md", require_save=True)
-    if may_stay and after == before:
-        return before
-    if after is None or after == before or not after.strip():
+    file = open_editor(before)
+    after = edited_text(file, before)
+    if after == before:
+        if may_stay:
+            return before
+        file.check_waited()
+    if after == before or not after.strip():
         raise Failure("unchanged", "you changed nothing, so nothing was published")
-    click.get_current_context().meta[WRITTEN] = after
     return after
 
 
-def keep_written(text: str, error: BaseException) -> None:
-    """Save a text from the editor after the command failed, and tell where: nobody writes it twice."""
-    # Only the user can read this file.
-    descriptor, path = tempfile.mkstemp(prefix="pkn-text-", suffix=".md")
-    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        file.write(text)
-    kept = f"your text is in {path}"
-    if isinstance(error, Failure):
-        error.hint = f"{kept}; {error.hint}" if error.hint else kept
-    else:
-        click.echo(f"\n{kept}", err=True)
+def edited_text(file: EditorFile, before: str) -> str:
+    """Read what the editor has saved, in any encoding that an import reads.
+
+    Raises:
+        Failure: it is too long, or no text.
+    """
+    if not file.is_changed:
+        return before
+    data = file.path.read_bytes()
+    try:
+        text = data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        text = "\0"
+    if "\0" in text or "\x1b$" in text:
+        from pkn_protocol.text.encodings import decode_other
+
+        if (decoded := decode_other(data)) is None:
+            raise Failure("not-text", "the editor saved no text", "save it as UTF-8")
+        text, note = decoded
+        if note:
+            click.echo(f"pkn: {note}", err=True)
+    # Editors on Windows may save other line ends than the text had.
+    return text if "\r\n" in before else text.replace("\r\n", "\n")
+
+
+def keep_written(context: click.Context, error: BaseException) -> None:
+    """Keep the user's text after a command failed, and tell where: nobody writes it twice."""
+    files: list[EditorFile] = context.meta.pop(EDITED, [])
+    written = context.meta.pop(WRITTEN, None)
+    if not files and written is not None:
+        files.append(EditorFile(""))
+        files[0].path.write_bytes(written.encode("utf-8", "replace"))
+    for kept in filter(None, [file.keep() for file in files]):
+        if isinstance(error, Failure):
+            error.hint = f"{kept}; {error.hint}" if error.hint else kept
+        else:
+            click.echo(f"\n{kept}", err=True)
 
 
 def editor_at_hand() -> bool:
     """Tell whether an editor can open: one is named, or the system's own has a terminal."""
     named = os.environ.get("VISUAL") or os.environ.get("EDITOR")
-    return bool(named) or (is_terminal(sys.stdin) and is_terminal(sys.stdout))
+    return bool(named) or is_terminal(sys.stdin) or is_terminal(sys.stderr)

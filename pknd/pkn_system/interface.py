@@ -81,6 +81,11 @@ class Files(ABC):
         """Tell whether an entry leads elsewhere, is downloaded when it is read, or is flagged as hidden."""
         return "link" if entry.is_symlink() else None
 
+    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
+        """Return when a file was made, in ns; None if its volume does not say. `about` is its `lstat`."""
+        seconds = getattr(about, "st_birthtime", None)
+        return None if seconds is None else int(seconds * 1e9)
+
     @abstractmethod
     def silent_volume(self, path: Path) -> str | None:
         """Return the type of a path's file system if its changes may come without events."""
@@ -323,6 +328,14 @@ class Desktop(ABC):
     @abstractmethod
     def shell_word(self, text: str) -> str:
         """Quote a text as one word of the user's shell."""
+
+    @abstractmethod
+    def usual_editor(self) -> str:
+        """Name the editor of a user who has chosen none."""
+
+    @abstractmethod
+    def run_editor(self, editor: str, path: Path) -> int:
+        """Run an editor's command line on a file and on the user's terminal. Return its exit status."""
 
     def typed_paths(self, word: str) -> list[str]:
         """Expand `~` and wildcards in an argument, where the shell leaves that to programs."""

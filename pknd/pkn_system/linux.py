@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import struct
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,6 +31,16 @@ _ADDRESS_GROUPS = 0x110
 _SILENT = ("nfs", "cifs", "smb", "9p", "afs", "ceph", "glusterfs", "davfs", "vboxsf", "vmhgfs", "fuse.")
 """Beginnings of types of file systems that other machines write to."""
 _LOCAL = ("fuse.ext", "fuse.ntfs", "fuse.exfat", "fuse.gocryptfs", "fuse.encfs", "fuse.mergerfs")
+_AT_FDCWD, _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, _STATX_BYTES = -100, 0x100, 0x800, 256
+_STATX_FIELDS = "=I76xqI"
+"""`stx_mask` and `stx_btime` of statx(2), which Python does not wrap."""
+
+
+@cache
+def _statx() -> Callable[..., int] | None:
+    import ctypes
+
+    return getattr(ctypes.CDLL(None), "statx", None)
 
 
 class Linux(Posix):
@@ -44,6 +56,17 @@ class Linux(Posix):
 
     def drop_cached(self, descriptor: int) -> None:
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
+        import ctypes
+
+        if (statx := _statx()) is None:
+            return None
+        reply = ctypes.create_string_buffer(_STATX_BYTES)
+        if statx(_AT_FDCWD, os.fsencode(path), _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, reply):
+            return None
+        mask, seconds, nanoseconds = struct.unpack_from(_STATX_FIELDS, reply)
+        return int(seconds * 10**9 + nanoseconds) if mask & _STATX_BTIME else None
 
     def silent_volume(self, path: Path) -> str | None:
         try:

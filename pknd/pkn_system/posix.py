@@ -9,7 +9,7 @@ import signal
 import stat
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -166,6 +166,35 @@ class Posix(System):
             octal = "".join(f"\\{byte:03o}" for byte in os.fsencode(text))
             return f"\"$(printf '{octal}')\""
         return shlex.quote(text)
+
+    def usual_editor(self) -> str:
+        import shutil
+
+        return next(filter(shutil.which, ("sensible-editor", "vim", "nano")), "vi")
+
+    def run_editor(self, editor: str, path: Path) -> int:
+        import signal
+        import subprocess
+
+        # As git does it. A program's path with spaces needs no quotes.
+        command = [editor, str(path)]
+        if not os.path.isfile(editor):  # noqa: PTH113 - this one never raises
+            command = ["/bin/sh", "-c", f'{editor} "$@"', editor, str(path)]
+        with ExitStack() as stack:
+            # Without a terminal the editor still must not write into the command's result.
+            streams: dict[str, Any] = {"stdout": 2}
+            with suppress(OSError):
+                terminal = os.open("/dev/tty", os.O_RDWR)
+                stack.callback(os.close, terminal)
+                # vim on macOS cannot poll /dev/tty, so a stream that is a terminal stays.
+                names = ("stdin", "stdout", "stderr")
+                streams = {name: terminal for number, name in enumerate(names) if not os.isatty(number)}
+            process = subprocess.Popen(command, **streams)
+            # Ctrl-C belongs to the editor. Only the main thread can say so.
+            with suppress(ValueError):
+                for number in (signal.SIGINT, signal.SIGQUIT):
+                    stack.callback(signal.signal, number, signal.signal(number, signal.SIG_IGN))
+            return process.wait()
 
     def file_opener(self) -> Callable[[Path], None]:
         import shutil

@@ -97,7 +97,7 @@ def edit(
     For any other text use --suggest. Your edit of a friend's page for trusted shows once their machine has
     taken it in. Your version of a public page is shown to people who have you within their horizon of trust.
 
-    The title stays, unless you give --title or the new text states another one. The file name
+    A title that you gave stays, and one that pkn made of the text follows the text. The file name
     always stays. The source file of an imported item does not change: its next import replaces your
     edit of a note, and is merged with edits of a page.
     Old versions stay readable until you drop them with pkn history --drop-old.

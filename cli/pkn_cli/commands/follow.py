@@ -13,6 +13,7 @@ from pkn_cli.command import command
 from pkn_cli.commands.import_ import (
     absolute_path,
     ask,
+    ask_to_share,
     finish,
     run_import,
     run_widening,
@@ -23,28 +24,39 @@ from pkn_cli.commands.import_ import (
 )
 from pkn_cli.context import App, typed
 from pkn_cli.continuing import ask_to_continue, continue_option
+from pkn_cli.failures import Failure
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
 from pkn_cli.output.amounts import count, span
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
     FOLDERS,
     FOLLOW,
     MOST_REST_S,
+    SHARE_KEPT,
     FollowedFolder,
     FollowRequest,
+    ShareKeptRequest,
 )
 from pkn_protocol.control.work import ImportRequest, ImportSummary
+from pkn_system import system
 
 
 @command(
     "follow",
     prints="the summary of the import; without a folder, a table of the followed folders. On stderr, deleted "
     "files whose items stay, and notes about single files.",
-    examples=["pkn follow ~/notes", "pkn follow ~/blog --to public --rest 600", "pkn follow"],
+    examples=[
+        "pkn follow ~/notes",
+        "pkn follow ~/blog --to public --rest 600",
+        "pkn follow ~/notes --share-kept",
+        "pkn follow",
+    ],
 )
 @click.argument("folder", required=False, type=click.Path())
 @options.audience("Who may read the files; front matter can narrow it.")
@@ -62,6 +74,9 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 @into_option
 @names_option
 @continue_option
+@click.option(
+    "--share-kept", is_flag=True, help="Share the files that were kept back, and wait for your yes."
+)
 @click.option("--dry-run", is_flag=True, help="Show what would be imported, and change nothing.")
 @options.yes("Follow without asking, also if files get more readers than they had.")
 def follow(
@@ -73,6 +88,7 @@ def follow(
     into: str | None,
     folder_names: bool | None,
     continues: bool,
+    share_kept: bool,
     dry_run: bool,
     yes: bool,
 ) -> None:
@@ -85,6 +101,10 @@ def follow(
     A renamed file stays the same item. If you delete a file, its item stays, and pkn follow names it with the
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
+    A file that was ignored, secret or private stays back when the rule goes, or when you rename or copy it.
+    pkn follow names it. --share-kept shares all such files, and pkn import FILE shares one. A file with a
+    merge conflict waits until you resolve it.
+
     Edits of a page are merged with each change of its file. pkn never writes to the file. A page in
     the trash stays there until its file changes.
 
@@ -93,11 +113,16 @@ def follow(
     """
     is_placed = into is not None or folder_names is not None or continues
     if folder is None:
-        if is_placed or kind or audience is not None or rest is not None or dry_run:
+        if is_placed or kind or audience is not None or rest is not None or dry_run or share_kept:
             raise click.UsageError("name the folder to follow")
         _show_folders(app)
         return
     path = absolute_path(folder)
+    if share_kept:
+        if is_placed or kind or audience is not None or rest is not None or dry_run:
+            raise click.UsageError("--share-kept takes no option but --yes")
+        _share_kept(app, path, yes=yes)
+        return
     if (
         audience is None
         and rest is None
@@ -157,7 +182,28 @@ def follow(
             f"following {known.path}: changes go to {_readers(known.audience)} after "
             f"{count(round(known.rest_s), 'second')} of rest"
         )
+        _say_step(app, known)
     finish(app, reply, "imported", named=asking, asking=asking)
+
+
+def _share_kept(app: App, path: str, *, yes: bool) -> None:
+    """Share the files that wait. The request names them, so that a later one is not among them."""
+    if (folder := _followed(app, path)) is None:
+        raise Failure(
+            ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
+        )
+    if folder.kept_back and not yes and can_ask():
+        app.note(f"these would go to {_readers(folder.audience)}:")
+        if not ask_to_share(folder.kept_back):
+            raise Failure(ErrorCode.UNCONFIRMED, "nothing was shared")
+    request = ShareKeptRequest(folder.path, tuple(file.path for file in folder.kept_back))
+    finish(app, run_work(app, SHARE_KEPT, request, "sharing"), "imported", named=True)
+
+
+def _say_step(app: App, folder: FollowedFolder) -> None:
+    if folder.kept_back:
+        step = typed(f"follow {system.shell_word(folder.path)} --share-kept")
+        app.note(harmless(f"pkn: to share all that waits for your yes: {step}"))
 
 
 def _followed(app: App, path: str) -> FollowedFolder | None:
@@ -195,6 +241,7 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
             ("kind", "pages, which their readers can edit" if folder.pages else ""),
             ("published", count(folder.files, "file")),
             ("waiting", count(folder.waiting, "file") if folder.waiting else ""),
+            ("kept back", f"{len(folder.kept_back)}, until you say yes" if folder.kept_back else ""),
         ]
     )
     _say_files(app, [folder])
@@ -226,5 +273,8 @@ def _say_files(app: App, folders: Sequence[FollowedFolder]) -> None:
         left=tuple(left for one in folders for left in one.left),
         gone=tuple(file for one in folders for file in one.gone),
         unasked=tuple(one.path for one in folders if one.unasked),
+        kept_back=tuple(file for one in folders for file in one.kept_back),
     )
     say_more(app, summary, asking=False, verb="follow")
+    for folder in folders:
+        _say_step(app, folder)

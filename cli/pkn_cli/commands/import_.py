@@ -32,6 +32,7 @@ from pkn_protocol.control.work import (
     HIDDEN,
     IMPORT,
     FailedFile,
+    FileNote,
     IgnoredFile,
     ImportRequest,
     ImportSummary,
@@ -119,8 +120,9 @@ def import_paths(
     bundle (pkn export bundle) adds the items that its people share with you.
 
     Keys, passwords, caches, trash, hidden files, and files that .gitignore or .pknignore names are left out.
-    --all asks about them. Other people get pictures and films without the place, owner and device that the
-    camera wrote.
+    --all asks about them. A later import names the files that were left out before, and asks on a terminal.
+    A script shares them, but no copy of a private item. Other people get pictures and films without the
+    place, owner and device that the camera wrote.
 
     Exit status 1 means that a file failed; the others are imported. Undo: pkn retract --import.
     """
@@ -140,6 +142,8 @@ def import_paths(
     asking = not yes and can_ask()
     if everything and not yes and not dry_run:
         request = _chosen(app, request, asking=asking)
+    if asking and not dry_run:
+        request = replace(request, share_kept=False)
     if dry_run or asking:
         reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
         planned = read(ImportSummary, reply)
@@ -149,6 +153,11 @@ def import_paths(
             return
         if planned.unasked:
             request = replace(request, folder_names=ask_about_names(", ".join(planned.unasked)))
+            planned = read(
+                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
+            )
+        if planned.kept_back and ask_to_share(planned.kept_back):
+            request = replace(request, share_kept=True)
             planned = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
@@ -190,10 +199,23 @@ def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]
     try:
         return run_widening(app, IMPORT, request, what)
     except Failure as failure:
-        if not (request.as_followed and failure.is_unknown_key("as_followed")):
+        # An older daemon may still be running.
+        if request.as_followed and failure.is_unknown_key("as_followed"):
+            request = replace(request, as_followed=False)
+        elif request.share_kept is not None and failure.is_unknown_key("share_kept"):
+            request = replace(request, share_kept=None)
+        else:
             raise
-    # An older daemon is still running.
-    return run_widening(app, IMPORT, replace(request, as_followed=False), what)
+    return run_import(app, request, what)
+
+
+def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
+    """Name the files that were kept back, and ask whether they go out."""
+    for file in kept_back[:_MOST_CAUTIONS]:
+        click.echo(harmless(f"{short_path(file.path)}: {file.note}"), err=True)
+    if len(kept_back) > _MOST_CAUTIONS:
+        click.echo(f"and {len(kept_back) - _MOST_CAUTIONS} more; --json lists them all", err=True)
+    return click.confirm("Share what was kept back?", err=True)
 
 
 def run_widening(
@@ -341,6 +363,7 @@ def finish(
         _say_bundles(app, summary)
         whom = f" ({_to_whom(summary)})" if summary.imported else ""
         skipped = f", {len(summary.skipped)} skipped" if summary.skipped else ""
+        skipped += f", {len(summary.kept_back)} kept back" if summary.kept_back else ""
         gone = f", {len(summary.gone)} gone" if summary.gone else ""
         linked = f" ({summary.linked} with links to new items)" if summary.linked else ""
         linked += f" ({summary.moved} in another folder)" if summary.moved else ""
@@ -444,6 +467,9 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         _note(app, f"{count(len(lacking), 'file')} gave no text, or only a part:")
         _few(app, lacking)
     _few(app, [f"{short_path(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
+    _few(app, [f"{short_path(file.path)} waits for your yes: {file.note}" for file in summary.kept_back])
+    if summary.kept_back:
+        _note(app, f"to share such a file: {typed('import FILE')}")
     for path in summary.unasked:
         way = typed(f"{verb} PATH --folder-names")
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")

@@ -9,14 +9,15 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import EDITED, App, typed
 from pkn_cli.editing import file_given
+from pkn_cli.editor import open_editor
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import name_of, short_ref
-from pkn_cli.writing import editor_at_hand, text_from_file, text_from_stdin
+from pkn_cli.writing import edited_text, editor_at_hand, text_from_file, text_from_stdin
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.comments import DECLINE
 from pkn_protocol.control.errors import ErrorCode
@@ -138,11 +139,16 @@ def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[ob
     if not merged.is_based:
         app.note("the common earlier version is not available now, so every difference has marks")
     if editor_at_hand():
-        text = click.edit(text, extension=".md") or text
+        file = open_editor(text)
+        text = edited_text(file, text)
         try:
             return _ask(app, item, MergeRequest(merged.merged, text, title))
         except Failure as failure:
             reason = failure.message
+        file.check_waited()
+        # The file below takes its place.
+        click.get_current_context().meta[EDITED].remove(file)
+        file.remove()
     # Only the user can read this file: the item may be sealed.
     descriptor, path = tempfile.mkstemp(prefix="pkn-merge-", suffix=".md")
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import unicodedata
 from dataclasses import replace
 from typing import Any
 
@@ -26,8 +27,11 @@ from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.summaries import ITEMS, ListFilter
 
 _URL = re.compile(r"https?://\S+", re.IGNORECASE)
+_OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
+"""Minus signs and their like, which Unicode does not count as dashes."""
 _MOST_COUNTED = 100_000
 # Errors that everything after it would meet, too.
 _HOPELESS = frozenset(
@@ -91,7 +95,8 @@ def publish(
     A file with keys or passwords is shared only after you confirm. Other people get pictures and films
     without the place, owner and device that the camera wrote.
 
-    Exit status 1 means that something could not be published; the rest is published. Undo: pkn retract.
+    Exit status 1 means that something could not be published; the rest is published. If a missing file looks
+    like a slip in --to, nothing is. Undo: pkn retract.
     """
     if text is not None and (what or not text.strip()):
         raise click.UsageError("--text takes some words in quotes, and no WHAT")
@@ -99,6 +104,7 @@ def publish(
         raise click.UsageError("--title needs exactly one WHAT")
     if note is not None and not (what and all(map(_URL.fullmatch, what))):
         raise click.UsageError("--note is for bookmarks: give a URL")
+    _check_stray_words(app, what)
     common = PublishRequest(
         text=text_from_stdin() if note == "-" else note,
         fetch=not offline,
@@ -128,6 +134,39 @@ def publish(
     if failed:
         rest = "; the rest is published" if failed < len(what) else ""
         raise AlreadyTold(f"{failed} of {len(what)} could not be published{rest}")
+
+
+def _check_stray_words(app: App, what: tuple[str, ...]) -> None:
+    """Publish nothing if a missing file looks like a slip in --to, since the rest would get other readers."""
+    missing = [word for word in what if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))]
+    if len(missing) == len(what):
+        return
+    for word in missing:
+        if _begins_with_dash(word):
+            hint = "an option begins with two plain hyphens, as in --to private"
+        elif _is_audience(app, word.removeprefix("to=").removeprefix("=")):
+            hint = f"to choose the readers, write {shlex.join(['--to', word.rpartition('=')[2]])}"
+        else:
+            continue
+        raise no_file(word, f"nothing was published; {hint}")
+
+
+def _begins_with_dash(word: str) -> bool:
+    first = word.lstrip(" \xa0\u200b\u2060\ufeff")[:1]
+    return bool(first) and (unicodedata.category(first) == "Pd" or first in _OTHER_DASHES)
+
+
+def _is_audience(app: App, word: str) -> bool:
+    """Ask the daemon, which knows the names of teams and people."""
+    if word.casefold() in ("private", "trusted", "public", "me"):
+        return True
+    try:
+        app.client.json(ITEMS, ListFilter(audience=word, limit=1))
+    except Failure as failure:
+        if failure.code in _HOPELESS:
+            raise
+        return failure.code == ErrorCode.AMBIGUOUS
+    return True
 
 
 def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:

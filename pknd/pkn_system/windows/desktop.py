@@ -8,9 +8,9 @@ import os
 import re
 import sys
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 assert sys.platform == "win32"
 
@@ -87,6 +87,22 @@ class WindowsDesktop(Desktop):
             return f'"{text}"'
         # No quoting of these suits cmd.exe too. This is PowerShell's.
         return "'" + re.sub("['‘’‚‛]", r"\g<0>\g<0>", text) + "'"
+
+    def usual_editor(self) -> str:
+        return "notepad"
+
+    def run_editor(self, editor: str, path: Path) -> int:
+        import subprocess
+
+        program = f'"{editor}"' if os.path.isfile(editor) else editor  # noqa: PTH113 - this one never raises
+        with ExitStack() as stack:
+            streams: dict[str, Any] = {}
+            with suppress(OSError):
+                for name, device in (("stdin", "CONIN$"), ("stdout", "CONOUT$")):
+                    streams[name] = os.open(device, os.O_RDWR)
+                    stack.callback(os.close, streams[name])
+            # The shell finds `code.cmd`, and expands variables.
+            return subprocess.call(f'{program} "{path}"', shell=True, **streams)  # noqa: S602 - the user's own setting
 
     def typed_paths(self, word: str) -> list[str]:
         if re.match(r"~([/\\]|$)", word):

@@ -127,6 +127,10 @@ class WindowsFiles(Files):
             return "cloud"
         return "hidden" if about.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN else None
 
+    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
+        # Python 3.11 has it under the other name.
+        return getattr(about, "st_birthtime_ns", about.st_ctime_ns)
+
     def silent_volume(self, path: Path) -> str | None:
         return "network" if win32file.GetDriveTypeW(path.anchor) == win32file.DRIVE_REMOTE else None
 

@@ -54,6 +54,14 @@ class UnfollowRequest:
 
 
 @dataclass(frozen=True, slots=True)
+class ShareKeptRequest:
+    """The user's yes to these `files` among the `kept_back` of the followed folder `path`."""
+
+    path: str
+    files: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class FollowedFolder:
     """Folder whose changes are published after `rest_s` seconds without a change.
 
@@ -81,6 +89,8 @@ class FollowedFolder:
     unasked: bool = False
     """The names of its subfolders wait for `folder_names`."""
     pages: bool = False
+    kept_back: tuple[FileNote, ...] = ()
+    """Files and folders that wait for a yes; `note` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,4 +100,7 @@ class FollowedFolders:
 
 FOLDERS = Route("GET /v1/folders", NOTHING, FollowedFolders, "List followed folders")
 FOLLOW = Work("POST /v1/folders", FollowRequest, ImportSummary, "Import a folder, then follow it")
+SHARE_KEPT = Work(
+    "POST /v1/folders/share", ShareKeptRequest, ImportSummary, "Share files that wait for a yes"
+)
 UNFOLLOW = Route("DELETE /v1/folders", UnfollowRequest, FollowedFolder, "Stop following a folder")

@@ -127,6 +127,7 @@ class NoticeCode(Enum):
     NO_ROUTE = auto()
     NO_NETWORK = auto()
     DIAL_DENIED = auto()
+    MERGE_CONFLICT = auto()
 
     def marks(self, *texts: object) -> bool:
         """Tell whether any of these is a notice with this code."""

@@ -42,6 +42,8 @@ class ImportRequest:
     """Web addresses that the wiki had. Links below them lead to the imported pages."""
     as_followed: bool = False
     """Take a folder's files one by one, as following it does, even if the folder is an export."""
+    share_kept: bool | None = None
+    """The user's answer on files that were kept back before. Null shares all but a private item's text."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +226,8 @@ class ImportSummary:
     """Older daemons give none."""
     undelivered: tuple[Undelivered, ...] = ()
     """The user's writing for the audiences of `by_audience` that no other person has yet."""
+    kept_back: tuple[FileNote, ...] = ()
+    """Files and folders that were kept back before, and wait for a yes; `note` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)

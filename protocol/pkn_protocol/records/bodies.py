@@ -324,6 +324,7 @@ _ITEM_FIELDS = {
     "onward": _Field(_read_true, is_repeated=True),
     "relays": _Field(_read_true, is_repeated=True),
     "feed": _Field(_added(Fields.text, limits.NAME_BYTES), is_repeated=True),
+    "own_title": _Field(_read_true, is_repeated=True),
     "duration": _Field(read_time),
     "referral": _Field(_added(_read_referral, limits.REFERRAL_NAME_BYTES), asdict, is_repeated=True),
     "answers": _Field(_added(lambda f, name, _: f.record(name)), CidLink, is_repeated=True),

@@ -117,6 +117,8 @@ class Item:
     """The question or referral that has the comment of this enclosure or kept note."""
     speaker: str | None = None
     """The name of the person who wrote this copy of an enclosure, as its author says."""
+    own_title: bool = False
+    """A person gave the title, so it does not follow the text."""
 
 
 @value_class

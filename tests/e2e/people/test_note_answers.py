@@ -541,8 +541,7 @@ def test_a_preview_promises_only_what_is_true(three, tmp_path):
 def test_an_edited_copy_goes_and_the_note_stays(three, monkeypatch):
     anna, _, bea = three
     question, referral = pass_on(three)
-    monkeypatch.setattr("pkn_cli.writing.editor_at_hand", lambda: True)
-    monkeypatch.setattr("click.edit", lambda text, **_: text.partition("## Oven")[0] + "Ask [[Quarrels]].")
+    monkeypatch.setitem(bea.environment, "VISUAL", "sed -i -e '/## Oven/{s/.*/Ask [[Quarrels]]./;q' -e '}'")
     do(bea, "answer", referral, "--with", "Repair log", "--edit", "--yes")
     text = anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
     assert "Ask (link left out)." in text and "![The element](pkn:" in text and "thermostat" not in text

@@ -305,6 +305,7 @@ def _transfer(router: Router, to: Services) -> None:
     bind(work.VERIFY, to.transfer.work.verify)
     bind(folders.FOLDERS, to.transfer.folders.listed)
     bind(folders.FOLLOW, to.transfer.folders.follow)
+    bind(folders.SHARE_KEPT, to.transfer.folders.share_kept)
     bind(folders.UNFOLLOW, lambda asked: to.transfer.folders.unfollow(asked.path))
     bind(exporting.EXPORT_MARKDOWN, to.transfer.exports.markdown)
     bind(exporting.EXPORT_SITE, to.transfer.exports.site)

@@ -55,6 +55,7 @@ class Captured:
     url: str | None = None
     links: tuple[str, ...] = ()  # As written in the text.
     stated_title: str | None = None  # The title in the front matter.
+    is_title_given: bool | None = None  # By a person. None: as in the version before.
     heading: str | None = None
     aliases: tuple[str, ...] = ()  # Other names by which notes link to it.
     audience_reason: str = ""  # Explains `audience` to the user.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pknd.formats.capture.syntax.encodings import decode_html
+from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
 from pknd.formats.media.reader import MediaReader

@@ -262,7 +262,10 @@ def rewritten(
     def draft(store: Store) -> UnsignedVersion:
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
         captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
-        captured, has_new_text = replace(captured, kind=plan.kind), plan.request.text is not None
+        captured, has_new_text = (
+            replace(captured, kind=plan.kind, is_title_given=None),
+            plan.request.text is not None,
+        )
         made = draft_next(state, plan.held.record, captured, plan.replaces, has_new_text=has_new_text)
         return replace(made, is_attached=state.is_attached, is_by_others=True)
 

@@ -71,7 +71,9 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
         text = store.read_now(lambda db: joined.own_text(db, store.files, people.me))
         request = EditRequest(text=text, title=joined.title, tags=joined.tags)
     try:
-        return replace(edited(store, held, item, request, people), kind=ItemKind(held.record.kind))
+        return replace(
+            edited(store, held, item, request, people), kind=ItemKind(held.record.kind), is_title_given=None
+        )
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
         raise _missing(item) from error
 

@@ -13,8 +13,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.titles import title_from
 from pknd.library.publishing.publisher import UnsignedVersion
-from pknd.library.sources.publish import title_from
 from pknd.social.trust.audiences import audience_of, check_widening, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -44,6 +44,7 @@ def capture_cutting(held: Held, request: CutRequest) -> Captured:
         captured,
         kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
         title=request.title or captured.stated_title or captured.heading or "",
+        is_title_given=bool(request.title or captured.stated_title),
         name=None,
         lang=captured.lang or item.lang,
     )

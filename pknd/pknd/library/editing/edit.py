@@ -21,6 +21,7 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown, heading_of
 from pknd.formats.capture.notes.texts import capture_html
+from pknd.formats.capture.notes.titles import is_made_of, title_from
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
@@ -99,6 +100,7 @@ def edited(
                 NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
             ),
         )
+    title, is_title_given = _title(store, item, captured, request, before)
     return replace(
         captured,
         warnings=(
@@ -106,7 +108,8 @@ def edited(
             *_overruled(held, captured, request),
             *_undone(store, held, request, view),
         ),
-        title=request.title or (_title(store, item, captured, before) if written else item.title),
+        title=title,
+        is_title_given=is_title_given,
         # Any local file may supply the next version, so do not reveal that file's name.
         name=item.name,
         tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
@@ -153,27 +156,45 @@ def _written(item: Item, request: EditRequest) -> Captured:
     return captured
 
 
-def _title(store: Store, item: Item, captured: Captured, before: str | None) -> str:
-    """Choose the title that an item gets after an edit."""
-    if captured.stated_title:
-        return captured.stated_title
-    if captured.heading and _is_headed(store, item, before):
-        return captured.heading
-    return item.title
+def _title(
+    store: Store, item: Item, captured: Captured, request: EditRequest, before: str | None
+) -> tuple[str, bool | None]:
+    """Choose an item's title after an edit. Also tell whether a person gave it; None if that stays."""
+    is_written = request.path is not None or request.text is not None
+    # An editor sends the title that it showed, and a suggestion the one that pkn made for it.
+    is_from_editor = is_written and bool(request.shown or request.base)
+    if request.title and not (is_from_editor and request.title == item.title):
+        is_made = is_from_editor and not item.own_title and request.title == _made_title(captured)
+        return request.title, not is_made
+    if captured.stated_title and not request.title:
+        return captured.stated_title, True
+    if not is_written or item.own_title or item.url or captured.text is None:
+        return item.title, None
+    text = _stored_text(store, item) if before is None else before
+    if text is None or not item.title:
+        return item.title, None
+    is_html = item.payload is not None and item.payload.type == "text/html"
+    heading = title_and_text(text)[0] if is_html else heading_of(without_comments(text))
+    if clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title:
+        # The user wrote the heading as a title, so it outlasts a text that has none.
+        return captured.heading or item.title, None
+    if not is_html and is_made_of(item.title, text):
+        return _made_title(captured), None
+    return item.title, None
 
 
-def _is_headed(store: Store, item: Item, text: str | None) -> bool:
-    """Tell whether an item's title is the heading of its stored text."""
+def _made_title(captured: Captured) -> str:
+    return captured.heading or title_from(captured.excerpt or captured.text or "")
+
+
+def _stored_text(store: Store, item: Item) -> str | None:
     payload, files = item.payload, store.files
     if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
-        return False
-    if text is None:
-        try:
-            text = store.read_now(lambda db: read_whole(db, files, payload)).decode("utf-8", errors="replace")
-        except (LookupError, OriginalChanged, BadManifest, BadChunk):
-            return False
-    heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(without_comments(text))
-    return bool(item.title) and clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title
+        return None
+    try:
+        return store.read_now(lambda db: read_whole(db, files, payload)).decode("utf-8", errors="replace")
+    except (LookupError, OriginalChanged, BadManifest, BadChunk):
+        return None
 
 
 def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:

@@ -56,6 +56,7 @@ def item_body(fields: Item, captured: Captured, analysed: Analysed, *, payload: 
     return replace(
         fields,
         title=analysed.title,
+        own_title=fields.own_title if captured.is_title_given is None else captured.is_title_given,
         tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in captured.tags)[: limits.TAGS],
         lang=analysed.lang,
         excerpt=analysed.excerpt,

@@ -72,6 +72,7 @@ from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
+from pknd.storage.store.sources.kept_back import release_published
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import plain_text, saved_page
 
@@ -417,6 +418,8 @@ class Publisher:
                 gate.store_words(one.record, stored_words(db, original).parts)
             if one.draft.source is not None and one.draft.moved_from is not None:
                 move_source(db, one.draft.moved_from, one.draft.source.path)
+        read = [(version.draft.source, version.draft.audience) for version in made]
+        release_published(db, [(file.path, file.digest, audience) for file, audience in read if file])
         put_sources(db, [source for one in made if (source := _source(one)) is not None])
 
     def announce_wire(self, records: Sequence[Record]) -> None:

@@ -18,10 +18,10 @@ from pkn_protocol.records.saved_pages import MOST_BYTES, SavedPage
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
 from pknd.base.places import Place, place_of_host
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.traces.changes import reader_of

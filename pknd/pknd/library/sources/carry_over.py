@@ -73,6 +73,7 @@ def carried(
     return replace(
         captured,
         title=latest.title if called and not titles_itself else captured.title,
+        is_title_given=False if titles_itself else None,
         kind=kind if kind is not alone.kind and captured.kind is old.kind else captured.kind,
         tags=tuple(dict.fromkeys((*(tag for tag in captured.tags if tag not in dropped), *said))),
         lang=captured.lang or (_given_language(old, latest, default_lang) if alone.lang is None else None),

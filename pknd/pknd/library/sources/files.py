@@ -52,9 +52,11 @@ def source_of(
 ) -> Source | None:
     """Find the item that was published from a file. The file may have moved since."""
     known = source_at(db, file.path) or _replaced_elsewhere(db, file)
-    if known is not None:
-        return known
-    # Other files were already matched to the old paths in `taken`.
+    return moved_source(db, file, taken) if known is None else known
+
+
+def moved_source(db: sqlite3.Connection, file: SourceFile, taken: Collection[Path]) -> Source | None:
+    """Find the item of a file by its content. Other files were already matched to the paths in `taken`."""
     same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
     if same:
         return max(same, key=lambda one: _likeness(one.path, file.path))
@@ -63,7 +65,7 @@ def source_of(
         return None
     alike = [one for one in sources_with_content(db, file.content) if _has_left(one, file.path, taken)]
     named = [one for one in alike if one.path.name == file.path.name]
-    if named or len(file.content) < _DIGEST_BYTES:
+    if named or not is_telling(file.content):
         return max(named, key=lambda one: _likeness(one.path, file.path), default=None)
     # Of several files with one content nothing says which this one was.
     return alike[0] if len(alike) == 1 else None
@@ -153,6 +155,11 @@ def digest_of_content(data: bytes) -> bytes:
     # Tiny files may be equal by chance. Their shorter hash tells callers to compare names too.
     size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
     return blake2b(data, digest_size=size).digest() if data else b""
+
+
+def is_telling(content: bytes) -> bool:
+    """Tell whether a digest is that of a content which two files will not have by chance."""
+    return len(content) == _DIGEST_BYTES
 
 
 def digest_of_state(size: int, mtime_ns: int) -> bytes:

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
@@ -112,11 +112,14 @@ class Plan:
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
     premises: tuple[Premise, ...] = ()
     is_exported: bool = False  # pkn wrote the file from `source`, without hidden comments
+    is_relocated: bool = False  # the source gets its new path before anything is written
 
     @property
     def moved_from(self) -> Path | None:
-        """Return the file's previous path, or None if it has not moved."""
-        return None if self.source is None or self.source.path == self.file.path else self.source.path
+        """Return the file's previous path, or None if its source needs no move."""
+        if self.source is None or self.is_relocated or self.source.path == self.file.path:
+            return None
+        return self.source.path
 
     def left_item(self) -> LeftItem | None:
         """Describe the old item that remains when a file is republished for a different audience."""
@@ -168,6 +171,9 @@ def plan_file(
     same = source.digest == file.digest and (
         is_fixed or not _needs_version(db, file, source, came, current, people.me, traces=traces)
     )
+    # A follower gets here only after the file was touched, so it reads a large one just once.
+    if same and readers.keeps and not is_fixed and came is not None:
+        same = not _has_other_bytes(file.path, came.record)
     # A reader's file is refused when it is signed.
     if is_locked and not same and not only_reads(people, state.circle):
         owner = people.name(state.begun_by or people.me)[0]
@@ -217,6 +223,21 @@ def _needs_version(
     if item.payload == body_of(current.record).payload and not is_here(db, came):
         return True
     return traces and _lacks_traces(item, file.path)
+
+
+def _has_other_bytes(path: Path, version: Record) -> bool:
+    """Tell whether a large file has changed, though its size and time have not. Its digest has only those."""
+    payload = body_of(version).payload
+    try:
+        about = path.stat()
+        is_suspect = about.st_size > REFERENCE_ABOVE_BYTES and about.st_ctime * 1000 >= version.time
+        if payload is None or not is_suspect or payload.size != about.st_size:
+            return False
+        captured = capture_file(path)
+        return not any(is_content_of(captured, payload, traces=traces) for traces in (True, False))
+    except (DomainError, OSError):
+        # The file has changed again, so the next scan looks at it.
+        return False
 
 
 def _lacks_traces(item: Item, path: Path) -> bool:

@@ -16,13 +16,13 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.titles import title_from
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_reason
-from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.contents.secret_check import check_secret
@@ -95,7 +95,8 @@ def capture_given(request: PublishRequest) -> Given:
     if request.text is not None and len(given) == 1:
         captured = capture_markdown(request.text, fallback_title="")
         # Of what its author wrote no line is the title before the front matter is told from it.
-        titled = replace(captured, title=captured.title or title_from(captured.text or ""))
+        title = captured.title or title_from(captured.excerpt or captured.text or "")
+        titled = replace(captured, title=title, is_title_given=bool(captured.stated_title))
         return Given(with_fields(titled, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
@@ -338,6 +339,7 @@ def with_fields(captured: Captured, request: PublishRequest) -> Captured:
     return replace(
         captured,
         title=request.title or captured.title,
+        is_title_given=True if request.title else captured.is_title_given,
         tags=tags,
         kind=ItemKind(request.kind) if request.kind is not None else captured.kind,
         lang=given_language(request.lang) or captured.lang,
@@ -352,9 +354,3 @@ def given_language(given: str | None) -> str | None:
         return language_tag(given)
     except ValueError as error:
         raise DomainError(ErrorCode.BAD_REQUEST, str(error), f"give {LANGUAGE_HINT}") from None
-
-
-def title_from(text: str) -> str:
-    """Make a title from the first line of a text."""
-    first = first_line(without_comments(text), strip="#") or "Untitled"
-    return first if len(first) <= 80 else first[:79] + "…"

@@ -35,6 +35,7 @@ from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, note_words_typed
 from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, uri_of
 from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
 from pknd.storage.store.settings import OWNER
+from pknd.storage.store.sources.kept_back import copy_kept
 from pknd.storage.store.sources.source_files import copy_retracted
 
 _FILE = 1
@@ -232,7 +233,7 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
 
 
 def _keep_retracted(home: Home, folder: Path, header: Header) -> None:
-    """Take over which files the replaced home has retracted, or they would look new."""
+    """Take over which files the replaced home has retracted or kept back, or they would look new."""
     # The old database may be missing, damaged or newer. The review warns of such files in any case.
     with (
         contextlib.suppress(sqlite3.DatabaseError),
@@ -242,6 +243,7 @@ def _keep_retracted(home: Home, folder: Path, header: Header) -> None:
     ):
         if OWNER.get(old) == header.author:
             copy_retracted(old, new)
+            copy_kept(old, new)
 
 
 def _block_name(cid: bytes) -> str:

@@ -15,6 +15,7 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Record
+from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
@@ -22,7 +23,6 @@ from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
 from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.failures import FetchError

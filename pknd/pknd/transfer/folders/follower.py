@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
-from collections.abc import Callable, Mapping, Sequence
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from functools import partial
 from math import inf
@@ -11,13 +13,23 @@ from pathlib import Path
 
 from cachetools import FIFOCache
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import Notice, NoticeCode
-from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest, ImportSummary, PlannedFile
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    ImportRequest,
+    ImportSummary,
+    PlannedFile,
+    Progress,
+)
+from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.tasks import kept_up
 from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, waiting_file
@@ -26,14 +38,16 @@ from pknd.library.publishing.attachments import MARKUP
 from pknd.library.sources.erased_words import CHECK_FILE, ERASED
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
-from pknd.storage.store.sources.source_files import source_at
+from pknd.storage.store.sources.source_files import Source, source_at
 from pknd.transfer.folders.attachments import is_note, shown_by_waiting
 from pknd.transfer.folders.events import FolderEvents
+from pknd.transfer.folders.left_out import LeftOut
 from pknd.transfer.folders.missing import Missing, find_missing
+from pknd.transfer.folders.moves import Moves
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.resting import Resting, Sighting
 from pknd.transfer.folders.scan import UNREAD, Scan, is_still, scan, sightings
-from pknd.transfer.importing.file_selection import Chosen
+from pknd.transfer.importing.file_selection import Chosen, waiting_folders
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.survey import failure
 
@@ -50,6 +64,15 @@ IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 _MOST_NOTES = 200
 _HELD = Notice(f"its change was not published: {ERASED}; {CHECK_FILE}", code=ERASED.code)
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
+
+
+@value_class
+class _KeptBack:
+    """File that waits for a yes. `source` is what was published from its path by then."""
+
+    stamp: bytes
+    why: str
+    source: Source | None
 
 
 class Follower:
@@ -71,6 +94,9 @@ class Follower:
         self._resting = Resting(folder.rest)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
         """The stamp, the time of the failure and the error, by path."""
+        self._kept: dict[str, _KeptBack] = {}
+        self._left_out = LeftOut(env, str(folder.path))
+        self._moves = Moves(env.store.files)
         self._troubles: set[str] = set()
         self._troubled_since = 0.0
         self._early: set[bytes] = set()
@@ -100,8 +126,75 @@ class Follower:
             if not NoticeCode.ERASED_WORDS.marks(error)
         ]
 
+    async def kept_back(self) -> list[FileNote]:
+        """List the files and folders that wait for a yes."""
+        kept = dict(self._kept)
+
+        def read(db: sqlite3.Connection) -> list[str]:
+            return [path for path, file in kept.items() if source_at(db, Path(path)) != file.source]
+
+        # A command that names the file changes nothing in the folder.
+        for path in await self._env.store.read(read) if kept else ():
+            self._kept.pop(path, None)
+            self._wake.set()
+        files = [FileNote(shown(Path(path)), file.why) for path, file in sorted(self._kept.items())]
+        return files + waiting_folders(self.others)
+
+    async def share(self, names: Collection[str]) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Publish the waiting files and folders with these names, as `kept_back` has them."""
+        waiting = [*map(Path, self._kept), *(file.path for file in self.others if file.waits)]
+        allowed = [path for path in waiting if shown(path) in names]
+        found = await in_own_thread(partial(scan, self._env.store, self.folder, frozenset(), allowed=allowed))
+        if found is None:
+            raise DomainError(ErrorCode.CONFLICT, "the folder is missing or empty", "bring it back first")
+        wanted = set(allowed)
+        files = [
+            file for file in found.changed.values() if not wanted.isdisjoint((file.path, *file.path.parents))
+        ]
+        others = [file for file in self._waiting_files() if file.path not in wanted]
+        chosen = Chosen(
+            files, self.folder.usual, keeps=True, left_out=[*found.others, *others], allowed=allowed
+        )
+        request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
+        async with aclosing(self._importer.run(request, chosen)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    self._kept = {path: file for path, file in self._kept.items() if Path(path) not in wanted}
+                    self.others = [file for file in self.others if file.path not in wanted]
+                    self._wake.set()
+                yield step
+
+    async def note_kept(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
+        """Take over the files of an import that wait for a yes. `stamps` has the states that it read."""
+        reasons = {file.path: file.note for file in summary.kept_back}
+        paths = [path for path in stamps if shown(Path(path)) in reasons] if reasons else []
+
+        def read(db: sqlite3.Connection) -> dict[str, _KeptBack]:
+            return {
+                path: _KeptBack(stamps[path], reasons[shown(Path(path))], source_at(db, Path(path)))
+                for path in paths
+            }
+
+        kept = await self._env.store.read(read) if paths else {}
+        self._kept = {path: file for path, file in self._kept.items() if path not in stamps} | kept
+
+    def _waiting_files(self) -> list[FoundFile]:
+        root = self.folder.path
+        return [
+            FoundFile(Path(path), root, ignored=file.why, waits=True) for path, file in self._kept.items()
+        ]
+
     async def run(self) -> None:
         """Follow the folder."""
+        name = f"ignored files of {shown(self.folder.path)}"
+        watching = asyncio.ensure_future(kept_up(name, self._left_out.run))
+        try:
+            await self._follow()
+        finally:
+            watching.cancel()
+            await asyncio.wait([watching])
+
+    async def _follow(self) -> None:
         self._tell = from_any_thread(self._wake.set)
         self._known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
         self._is_dirty = True
@@ -125,7 +218,7 @@ class Follower:
     async def planned(self) -> tuple[PlannedFile, ...] | None:
         """List the files that would be published now, with their audiences; None while the folder is away."""
         known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
-        found = await in_own_thread(partial(scan, self.folder, known))
+        found = await in_own_thread(partial(scan, self._env.store, self.folder, known))
         if found is None:
             return None
         chosen = Chosen(list(found.changed.values()), self.folder.usual, keeps=True, left_out=found.others)
@@ -192,14 +285,16 @@ class Follower:
         self._is_dirty = False
         noticed, self._noticed = self._noticed if self.state == WATCHED else None, None
         is_denied = await in_own_thread(partial(_is_denied, self.folder.path))
-        scanning = partial(scan, self.folder, self._known, rechecks=not self._scan.folders)
+        scanning = partial(scan, self._env.store, self.folder, self._known, rechecks=not self._scan.folders)
         found = None if is_denied else await in_own_thread(scanning)
         self._scanned = self._env.monotonic()
         if found is None:
             self.is_moved = not is_denied and await in_own_thread(partial(_is_moved, self.folder))
             self._go_away(_DENIED if is_denied else "the folder is missing or empty; its pages stay")
             return
+        await self._left_out.note(found.others, has_events=self.state != SCANNED)
         self._scan, self.others = found, found.others
+        self._kept = {path: file for path, file in self._kept.items() if path in found.changed}
         self.corrected.update(file.path for file in found.others if file.corrected)
         waiting = self._resting.files
         changed = {path: waiting.get(path) for path in found.changed if self._is_wanted(path, now)}
@@ -212,18 +307,24 @@ class Follower:
         for file, cause in self.missing.unread.items():
             self._resting.take(str(file))
             self.others.append(waiting_file(file, found.changed.pop(str(file)).root, cause))
+        stamps = {path: found.stamps[path] for path in found.changed}
+        await self._left_out.recognise(stamps)
+        moves = partial(self._moves.update, stamps=stamps, renamed=self.missing.renamed)
+        await in_own_thread(partial(self._env.store.read_now, moves))
         for path in self.notes.keys() - found.stamps.keys():
             del self.notes[path]
         for path in self._failed.keys() - found.changed.keys():
             del self._failed[path]
         await self._forget_stale(found)
         # The rest would only take memory until the next scan.
-        found.stamps = {path: found.stamps[path] for path in found.changed}
+        found.stamps = stamps
         if frozenset(found.folders) != self._folders or self._events is None or self._events.is_broken:
             await in_own_thread(partial(self._watch, frozenset(found.folders)))
 
     def _is_wanted(self, path: str, now: float) -> bool:
         """Tell whether to import a file; one that failed waits for a change or some time."""
+        if (kept := self._kept.get(path)) is not None and kept.stamp == self._scan.stamps.get(path):
+            return False
         failed = self._failed.get(path)
         if failed is None or failed[0] != self._scan.stamps.get(path):
             return True
@@ -244,6 +345,7 @@ class Follower:
         def postponed() -> set[str]:
             changed = [path for path in paths if not is_still(Path(path), stamps[path])]
             left.update(changed, shown_by_waiting(paths, changed))
+            left.update(self._moves.tied_to(left))
             return left
 
         chosen = Chosen(
@@ -253,7 +355,11 @@ class Follower:
             renamed=self.missing.renamed,
             doubted=self.missing.doubted,
             postponed=postponed,
-            left_out=self.others,
+            left_out=[
+                *self.others,
+                *(file for file in self._waiting_files() if str(file.path) not in stamps),
+            ],
+            moves=self._moves.found,
         )
         await self._note_empty(sorted(empty))
         failed: dict[str, str] = {}
@@ -271,6 +377,7 @@ class Follower:
                 # Such a file is tried again, so its note is back after a restart.
                 failed |= dict.fromkeys(held_files(summary), _HELD)
                 self._note(summary)
+                await self.note_kept(summary, {path: stamps[path] for path in paths if path not in left})
         handled = await in_own_thread(
             lambda: [path for path in paths if path not in left and is_still(Path(path), stamps[path])]
         )
@@ -280,10 +387,11 @@ class Follower:
                 self._failed[path] = stamps[path], now, error_text
                 continue
             self._failed.pop(path, None)
-            self._known.add(stamps[path])
+            if path not in self._kept:
+                self._known.add(stamps[path])
         if self._troubles or self._failed or any(file.cause for file in self.others):
             self._early = self._known & self._early.union(stamps[path] for path in handled if is_note(path))
-        done = [stamps[path] for path in handled if path not in self._failed]
+        done = [stamps[path] for path in handled if stamps[path] in self._known]
         await self._env.store.write(partial(note_stamps, path=self.folder.path, stamps=done))
         self._is_dirty = True
 
@@ -291,6 +399,7 @@ class Follower:
         """Select the files that can go out now. An attachment waits for a note that may show it."""
         waiting = [path for path in self._resting.files if path not in rested]
         held = await in_own_thread(partial(shown_by_waiting, rested, waiting))
+        held |= self._moves.tied_to([*waiting, *held]).intersection(rested)
         for path in held:
             self._resting.hold(path, now + self.folder.rest)
         return [path for path in rested if path not in held and path in self._scan.changed]
@@ -320,6 +429,8 @@ class Follower:
     async def _forget_stale(self, found: Scan) -> None:
         """Forget earlier states of files. A backup or a second renaming brings one back as a change."""
         stale = self._known - set(found.stamps.values())
+        # A file that is no longer ignored has to be looked at, even if it is unchanged.
+        stale |= self._known.intersection(found.stamps.get(str(file.path)) for file in found.others)
         if stale:
             self._known -= stale
             await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
@@ -330,6 +441,7 @@ class Follower:
             log.event("folder.away", path=self.folder.path)
         self.state, self.note = AWAY, why
         self._resting.see({}, 0.0)
+        self._left_out.stop_watching()
         self._watch(frozenset())
 
     def _watch(self, folders: frozenset[str]) -> None:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import stat
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
+from functools import partial
 from hashlib import blake2b
 from pathlib import Path
 
@@ -15,7 +16,11 @@ from pkn_system import system
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules
 from pknd.storage.store.sources.folders import FollowedFolder
+from pknd.storage.store.sources.kept_back import kept_trees
+from pknd.storage.store.sources.source_files import places_below
+from pknd.storage.store.store import Store
 from pknd.transfer.folders.resting import Sighting
+from pknd.transfer.importing.file_marks import marks_of
 
 _STAMP_BYTES = 12
 _READ_BYTES = 1024 * 1024
@@ -35,6 +40,10 @@ class Scan:
     known: AbstractSet[bytes] = frozenset()
     rechecks: bool = False
     """Ignore rules are applied to known files too."""
+    trees: AbstractSet[bytes] = frozenset()
+    """Places and identities of the folders that were kept back as a whole."""
+    is_open: Callable[[Path], bool] = field(default=lambda _: False)
+    """Tells whether such a folder is entered all the same."""
     stamps: dict[str, bytes] = field(default_factory=dict)
     folders: set[str] = field(default_factory=set)
     changed: dict[str, FoundFile] = field(default_factory=dict)
@@ -43,6 +52,13 @@ class Scan:
 
     def enter(self, folder: str) -> None:
         self.folders.add(folder)
+
+    def kept_back(self, folder: str) -> str | None:
+        if not self.trees or (marks := marks_of(folder)) is None:
+            return None
+        if self.trees.isdisjoint((marks.place, marks.identity)) or self.is_open(Path(folder)):
+            return None
+        return "this whole folder was left out before"
 
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
         """Note the state of a file, and tell whether it is known."""
@@ -55,12 +71,30 @@ class Scan:
         return stamp in self.known and not (self.rechecks and rules.ignoring(entry.path, is_folder=False))
 
 
-def scan(folder: FollowedFolder, known: AbstractSet[bytes], *, rechecks: bool = False) -> Scan | None:
-    """Scan a folder; None while it is away. Blocking, for ever if a network drive hangs."""
+def scan(
+    store: Store,
+    folder: FollowedFolder,
+    known: AbstractSet[bytes],
+    *,
+    rechecks: bool = False,
+    allowed: Sequence[Path] = (),
+) -> Scan | None:
+    """Scan a folder; None while it is away. Blocking, for ever if a network drive hangs.
+
+    It enters no folder that was kept back as a whole, except in the `allowed` ones.
+    """
     began = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
-    found = Scan(known, rechecks)
+    trees = {mark for row in store.read_now(kept_trees) for mark in (row.place, row.identity) if mark}
+
+    def is_open(tree: Path) -> bool:
+        # Among published files the import holds back the new ones singly.
+        return any(map(tree.is_relative_to, allowed)) or bool(
+            store.read_now(partial(places_below, folder=tree))
+        )
+
+    found = Scan(known, rechecks, trees, is_open)
     for one in walk([folder.path], known=found):
         if one.problem is None and one.ignored is None:
             found.changed[str(one.path)] = one
@@ -110,7 +144,9 @@ def is_still(path: Path, stamp: bytes) -> bool:
 
 def _stamp(path: str, about: os.stat_result) -> bytes:
     """Hash a file's path and state. Mode and owner belong to it, since they can make a file readable."""
-    state = f"{about.st_size} {about.st_mtime_ns} {about.st_mode} {about.st_uid} {path}"
+    # Inode and ctime tell of a change that keeps size and time. On Windows ctime is when the file was made.
+    times = f"{about.st_mtime_ns} {about.st_ctime_ns}"
+    state = f"{about.st_size} {times} {about.st_ino} {about.st_mode} {about.st_uid} {path}"
     return blake2b(os.fsencode(state), digest_size=_STAMP_BYTES).digest()
 
 

@@ -19,6 +19,7 @@ from pkn_protocol.control.folders import (
     MOST_REST_S,
     FollowedFolders,
     FollowRequest,
+    ShareKeptRequest,
 )
 from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
@@ -64,7 +65,7 @@ class Folders:
     async def run(self) -> None:
         """Follow all folders until cancelled."""
         for folder in await self._env.store.read(followed_folders):
-            self._begin(folder)
+            self._begin(Follower(self._env, self._importer, folder))
         changed, waiting = self._env.store.changes.wakeup(Topic.PEOPLE), set(self._importer.people.due)
         try:
             while True:
@@ -86,7 +87,7 @@ class Folders:
         folder = await self._wanted(request)
         if refusal := await in_own_thread(partial(mailbox_refusal, folder.path)):
             raise refusal
-        found = await in_own_thread(partial(scan, folder, frozenset()))
+        found = await in_own_thread(partial(scan, self._env.store, folder, frozenset()))
         if found is None:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
@@ -113,12 +114,19 @@ class Folders:
         if summary is None:
             raise RuntimeError("the import had no summary")
         failed = {one.path for one in summary.failed}.union(held_files(summary))
+        failed.update(file.path for file in summary.kept_back)
         stamps = [found.stamps[path] for path, one in found.changed.items() if shown(one.path) not in failed]
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._end(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")
-        self._begin(folder)
+        follower = Follower(self._env, self._importer, folder)
+        await follower.note_kept(summary, found.stamps)
+        self._begin(follower)
         yield await tell_too_wide(self._env.store, summary, asked.paths, self._importer.people)
+
+    def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Publish files that wait for the user's yes."""
+        return self._follower(request.path).share(frozenset(request.files))
 
     async def alerts(self) -> list[Alert]:
         cure = (
@@ -140,6 +148,15 @@ class Folders:
             if cause := next((file.cause for file in follower.others if file.cause), None):
                 text = f"a followed folder waits for {shown(cause.filename or path)}, which cannot be read"
                 alerts.append(Alert("folder-unread", text, listing))
+            if kept := await follower.kept_back():
+                more = f" and {len(kept) - 1} more" if len(kept) > 1 else ""
+                text = f"a followed folder keeps back {kept[0].path}{more} until you say yes"
+                alerts.append(Alert("folder-kept-back", text, listing))
+            if conflicted := [
+                file.path for file in follower.failed if NoticeCode.MERGE_CONFLICT.marks(file.error)
+            ]:
+                text = f"a followed folder waits for the merge conflict in {conflicted[0]}"
+                alerts.append(Alert("folder-conflict", text, listing))
             if await self._untold(follower):
                 text = f"some files in {shown(path)} are left out now, but were shared earlier"
                 alerts.append(Alert("folder-left-out", text, listing))
@@ -167,13 +184,9 @@ class Folders:
 
     async def unfollow(self, path: str) -> shapes.FollowedFolder:
         """Stop following a folder; its items stay."""
-        # A folder that is away has the spelling that it had.
-        known = next((one for one in (canonical(Path(path)), Path(path)) if one in self._followers), None)
-        if known is None:
-            raise DomainError(
-                ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)
-            )
-        was = await self._described(self._followers[known])
+        follower = self._follower(path)
+        known = follower.folder.path
+        was = await self._described(follower)
         await self._env.store.write(partial(unfollow_folder, path=known))
         await self._end(known)
         return was
@@ -210,8 +223,18 @@ class Folders:
             is_mount=await in_own_thread(lambda: os.path.ismount(path)),
         )
 
-    def _begin(self, folder: FollowedFolder) -> None:
-        follower = self._followers[folder.path] = Follower(self._env, self._importer, folder)
+    def _follower(self, path: str) -> Follower:
+        # A folder that is away has the spelling that it had.
+        known = next((one for one in (canonical(Path(path)), Path(path)) if one in self._followers), None)
+        if known is None:
+            raise DomainError(
+                ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)
+            )
+        return self._followers[known]
+
+    def _begin(self, follower: Follower) -> None:
+        folder = follower.folder
+        self._followers[folder.path] = follower
         work = kept_up(f"folder {shown(folder.path)}", follower.run)
         self._tasks[folder.path] = asyncio.ensure_future(work)
 
@@ -262,4 +285,5 @@ class Folders:
             ignored,
             unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
             pages=folder.pages,
+            kept_back=tuple(await one.kept_back()),
         )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from dataclasses import field
 from pathlib import Path
 
-from pkn_protocol.control.work import IgnoredFile, ImportRequest
+from pkn_protocol.control.work import FileNote, IgnoredFile, ImportRequest
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.reading import shown
@@ -30,6 +30,10 @@ class Chosen:
     """Ignored files and folders that are not among `found`."""
     doubted: Container[Path] = ()
     """New files that may be renamed notes for fewer readers. They stay private unless they state readers."""
+    moves: Mapping[Path, Path] = field(default_factory=dict)
+    """Earlier paths of texts whose old or new path is taken."""
+    allowed: Sequence[Path] = ()
+    """Kept-back files and folders that the user has said yes to."""
 
 
 def walk_of(request: ImportRequest) -> Iterator[FoundFile]:
@@ -43,5 +47,10 @@ def ignored_files(found: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     return tuple(
         IgnoredFile(shown(file.path), file.ignored, file.secret, file.corrected)
         for file in found
-        if file.ignored is not None
+        if file.ignored is not None and not file.waits
     )
+
+
+def waiting_folders(found: Iterable[FoundFile]) -> list[FileNote]:
+    """List the folders that wait for a yes as a whole."""
+    return [FileNote(shown(folder.path), folder.ignored or "") for folder in found if folder.waits]

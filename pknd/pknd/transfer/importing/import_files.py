@@ -39,12 +39,15 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.kept_back import remember
 from pknd.storage.store.sources.source_files import (
+    Source,
     SourceFile,
     describe_sources,
     move_source,
     note_doubted,
     put_sources,
+    relocate_sources,
     source_at,
 )
 from pknd.storage.store.sources.standalone import note_standalone
@@ -54,13 +57,15 @@ from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.continuing import continue_items, leave_in_place
 from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
 from pknd.transfer.importing.exports import Exports, join_exports
-from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
+from pknd.transfer.importing.file_selection import Chosen, ignored_files, waiting_folders, walk_of
+from pknd.transfer.importing.kept_files import KeptFiles
 from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
 from pknd.transfer.importing.ordering import order_tree
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
+from pknd.transfer.importing.remembering import folder_entries, loose_entries, new_rows
 from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
 from pknd.transfer.importing.team_wikis import restore_wikis
 from pknd.transfer.importing.unfolded import Unfolded
@@ -204,6 +209,9 @@ class Importer:
         )
         if chosen is not None:
             survey.keeps, survey.renamed, survey.doubted = chosen.keeps, chosen.renamed, chosen.doubted
+        survey.is_followed = chosen is not None or request.as_followed
+        if not request.dry_run:
+            await self._remember(left_out)
         conversions, omissions = unfolded.conversions, unfolded.omissions
         files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
         wanted = await asyncio.to_thread(
@@ -230,10 +238,14 @@ class Importer:
                 # Processes start while the other files are read.
                 await asyncio.to_thread(pool.expect, survey.new_chars * len(files) // (at + len(part)))
             yield Progress(at + len(part), None, shown(part[-1]))
+        kept, store = KeptFiles(survey, request, chosen), self._env.store
+        following = partial(survey.follow_texts, files=store.files, earlier=chosen.moves if chosen else {})
+        await asyncio.to_thread(store.read_now, following)
+        await asyncio.to_thread(store.read_now, kept.look_up)
         if chosen is not None:
             await asyncio.to_thread(_leave_changed, survey, chosen)
         await asyncio.to_thread(survey.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
-        planned = await asyncio.to_thread(self._plan, survey, request)
+        planned = await asyncio.to_thread(self._plan, survey, request, kept)
         withheld = await asyncio.to_thread(withheld_files, survey, people, refuses=chosen is None)
         uncovered = uncovered_pictures(survey, planned.new)
         writer = BatchWriter(
@@ -253,6 +265,8 @@ class Importer:
                     done.notes += await asyncio.to_thread(_hidden_parts, survey, number, self._publisher)
                     yield Progress(seen, len(planned.new), shown(one.file.path))
         if not request.dry_run:
+            if kept.has_changes:
+                await store.write(partial(kept.keep, now=self._env.now()))
             # First, since the doubt may come from the items that are noted next.
             if planned.doubted:
                 await self._env.store.write(partial(note_doubted, files=planned.doubted))
@@ -262,6 +276,8 @@ class Importer:
                 yield progress
             if survey.sites.addresses.has_changed:
                 await self._env.store.write(survey.sites.addresses.keep)
+            if moved := _relocated(survey):
+                await store.write(partial(relocate_sources, moved=moved))
             await self._note_same(planned)
             async with aclosing(writer.write(named)) as steps:
                 async for progress in steps:
@@ -294,7 +310,7 @@ class Importer:
             self._env,
             unfolded.others(roots) if chosen is None else (),
             [*files, *(one.path for one in left_out)],
-            planned.elsewhere,
+            planned.elsewhere.union(survey.moves.values()),
         )
         new = {number: one for number, one in planned.new.items() if number in done.stored or request.dry_run}
         yield ImportSummary(
@@ -307,6 +323,7 @@ class Importer:
             (
                 *_notes(survey, new),
                 *withheld,
+                *kept.shared,
                 *kept_narrow(survey, {**planned.same, **new}, people),
                 *(note for note in done.notes if not _repeats(note, uncovered)),
                 *more,
@@ -332,9 +349,19 @@ class Importer:
             unconfirmed=tuple(planned.unconfirmed),
             cautions=(*uncovered, *planned.cautions),
             account=await self._env.store.read(lambda db: account_of(db, survey, planned.same | new, people)),
+            kept_back=(*kept.waiting, *waiting_folders(left_out)),
         )
 
-    def _plan(self, survey: Survey, request: ImportRequest) -> _Planned:
+    async def _remember(self, left_out: Sequence[FoundFile]) -> None:
+        """Remember what is left out, before anything is published."""
+        store = self._env.store
+        rows = await asyncio.to_thread(
+            lambda: new_rows(store, [*loose_entries(left_out), *folder_entries(left_out)])
+        )
+        if rows:
+            await store.write(partial(remember, rows=rows, now=self._env.now()))
+
+    def _plan(self, survey: Survey, request: ImportRequest, kept_files: KeptFiles) -> _Planned:
         """Plan all files that were read; blocking."""
         planned, people = _Planned(), self.people
         self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
@@ -342,7 +369,9 @@ class Importer:
             planned.doubted = self._env.store.read_now(
                 partial(find_doubted, survey=survey, me=self.people.me)
             )
+        self._env.store.read_now(kept_files.hold_notes)
         survey.resolve()
+        self._env.store.read_now(kept_files.hold_attachments)
 
         def add(db: sqlite3.Connection, one: Surveyed) -> Plan:
             traces = request.keep_metadata and survey.path(one.number) == one.file.path
@@ -360,6 +389,8 @@ class Importer:
             # A follower does not open again what the user has closed.
             elif request.pages and not (survey.keeps and plan.before is not None):
                 plan = as_page(db, plan)
+            if one.file.path in survey.moves:
+                plan = replace(plan, is_relocated=True)
             planned.add(one.number, plan, again=request.again)
             if plan.before is None and one.number in planned.new:
                 # Links to the file mean the item that it becomes now.
@@ -374,7 +405,7 @@ class Importer:
                     reason = "it was deleted in pkn" if one.is_retracted else DOUBTED
                     reason = _WITHDRAWN if one.is_withdrawn else reason
                     planned.skipped.append(FileNote(shown(one.file.path), reason))
-                else:
+                elif not one.is_kept_back:
                     add(db, one)
             # A file finds its item by the folder that it would get as a new one.
             placer = Placer(db, survey, request, people, self._env.now())
@@ -462,6 +493,12 @@ def _leave_changed(survey: Survey, chosen: Chosen) -> None:
     for number, one in list(survey.files.items()):
         if str(one.file.path) in postponed:
             survey.leave(number)
+
+
+def _relocated(survey: Survey) -> list[tuple[Source, Path]]:
+    """List the items that have followed their texts, each with its new path."""
+    moved = (file for file in survey.files.values() if file.file.path in survey.moves) if survey.moves else ()
+    return [(file.source, file.file.path) for file in moved if file.source is not None]
 
 
 def _respelled(request: ImportRequest) -> ImportRequest:

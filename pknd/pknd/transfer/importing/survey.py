@@ -14,7 +14,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import field, replace
 from pathlib import Path
 
-from pkn_protocol.control.steps import joined
+from pkn_protocol.control.steps import Notice, NoticeCode, joined
 from pkn_protocol.control.work import FailedFile, ImportRequest
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
@@ -27,6 +27,7 @@ from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.unreadable import cause_of, unreadable
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.syntax.conflicts import has_conflict_marks
 from pknd.library.contents.fingerprints import Fingerprints
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.saved_files import SavedFiles
@@ -36,7 +37,8 @@ from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.files import digest_of, file_now, source_of
+from pknd.library.sources.files import digest_of, file_now, moved_source, source_of
+from pknd.library.sources.places import EXPORTS
 from pknd.library.sources.planning import Readers
 from pknd.library.sources.returned_items import ReturnedItems
 from pknd.social.trust.audiences import audience_of, widens
@@ -59,9 +61,11 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_from
+from pknd.transfer.importing.file_marks import head_of
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
+from pknd.transfer.importing.moved_texts import find_moves
 from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
 from pknd.transfer.importing.returning_files import Return
 from pknd.transfer.importing.sites import SCAFFOLDING, Sites
@@ -77,6 +81,10 @@ _UNLINKED = OmissionKind(
     "you can share each by itself",
 )
 
+IN_CONFLICT = Notice(
+    "it has the marks of a merge conflict; resolve that, and it goes out by itself",
+    code=NoticeCode.MERGE_CONFLICT,
+)
 MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 
@@ -111,6 +119,9 @@ class Surveyed:
     """It was taken back, and is not to come again unasked."""
     is_withdrawn: bool = False
     """It is an upload, and its item was moved to other readers. It counts as retracted."""
+    is_kept_back: bool = False
+    """It was kept back before, and waits for a yes."""
+    is_blank: bool = False
     returns: Return | None = None
 
 
@@ -143,6 +154,9 @@ class Survey:
     """Names and titles of the items that an upload must not give back to their earlier readers."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     doubted: Container[Path] = ()
+    moves: dict[Path, Path] = field(default_factory=dict)
+    """Earlier paths of texts whose old or new path is taken."""
+    is_followed: bool = False
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
     folders: VaultFolders = field(default_factory=VaultFolders)
@@ -152,6 +166,11 @@ class Survey:
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _taken: set[Path] = field(default_factory=set)
+    _vacated: set[Path] = field(default_factory=set)
+    """Paths whose items have gone with their texts."""
+    _conflicted: set[Path] = field(default_factory=set)
+    _awaited: dict[int, Path] = field(default_factory=dict)
+    """Attachments, each with a note in conflict that shows it."""
     _readers: dict[Readers, Readers] = field(default_factory=dict)
     """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
@@ -164,6 +183,44 @@ class Survey:
 
     def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
+        self._read(db, files, paths, {})
+
+    def follow_texts(self, db: sqlite3.Connection, files: BlockFiles, earlier: Mapping[Path, Path]) -> None:
+        """Let items follow their texts, once all files are read. `earlier` moves are known from a scan."""
+        numbers = {file.file.path: number for number, file in self.files.items() if self.is_on_disk(file)}
+        changed = {
+            path: file.file.content or b""
+            for path, number in numbers.items()
+            if (file := self.files[number]).noted is None or file.noted.file.content != file.file.content
+        }
+        if not (earlier or any(self.files[numbers[path]].noted for path in changed)):
+            return
+        self.moves = find_moves(db, files, changed)
+        self._vacated = set(self.moves.values())
+        for path, old in earlier.items():
+            if path in changed and path not in self.moves and old not in self._vacated:
+                self.moves[path] = old
+                self._vacated.add(old)
+        again = {}
+        for path, number in numbers.items():
+            source = self.files[number].source
+            if path in self.moves or (source is not None and source.path in self._vacated):
+                again[path] = number
+                self.leave(number)
+                self.items.pop(number, None)
+                self._hidden_hrefs.pop(number, None)
+        self._taken |= self._vacated
+        self._read(db, files, again, again)
+
+    def is_on_disk(self, file: Surveyed) -> bool:
+        """Tell the user's own files from uploads and entries of exports."""
+        path = file.file.path
+        is_entry = str(path) != self.names.paths[file.number] or path.is_relative_to(EXPORTS)
+        return not (is_entry or file.returns or is_uploaded(path) or path in self.teams.listed)
+
+    def _read(
+        self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
+    ) -> None:
         known = has_sources(db)
         waiting = deque(paths)
         while waiting:
@@ -171,9 +228,9 @@ class Survey:
             if self.sites.holds_back(path) and source_at(db, self.unfolded.place(path)) is None:
                 self.sites.held.add(path)
                 continue
-            if self.sites.is_repeated(path):
+            if path not in numbers and self.sites.is_repeated(path):
                 continue
-            number = self.names.add(str(path))
+            number = numbers[path] if path in numbers else self.names.add(str(path))
             try:
                 captured = self._capture(path)
                 audience_of(None, captured.audience, self.default)
@@ -193,13 +250,21 @@ class Survey:
             is_teams = path in self.teams.listed
             has_past = not (is_uploaded(place) or is_teams)
             noted = source_at(db, place) if known else None
+            if (
+                self.is_followed
+                and _is_in_conflict(path, captured)
+                and not (noted and noted.digest == file.digest)
+            ):
+                self._conflicted.add(path)
+                self.failed.append(FailedFile(shown(path), IN_CONFLICT))
+                continue
             source = noted if is_teams else None
             returns = None
             if (returning := self.teams.returning.get(path)) and self.people:
                 returns = returning.find(db, files, file, captured, noted, self.people)
                 source = returns.source if returns else source
             if known and has_past:
-                source = self._renamed(db, place) or source_of(db, file, self._taken)
+                source = self._source_of(db, file)
             if source is not None and source.digest != file.digest:
                 earlier = self.as_released(path)
                 if earlier is not None and digest_of(place, earlier) == source.digest:
@@ -225,6 +290,7 @@ class Survey:
                 noted,
                 notes=notes_on(captured),
                 is_file=captured.kind == "file",
+                is_blank=captured.text is not None and not captured.text.strip(),
                 returns=returns,
             )
             if source is None and self.retracted is not None:
@@ -287,6 +353,13 @@ class Survey:
         )
         return self._readers.setdefault(readers, readers)
 
+    def _source_of(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
+        if file.path in self.moves:
+            return source_at(db, self.moves[file.path])
+        if file.path in self._vacated:
+            return moved_source(db, file, self._taken)
+        return self._renamed(db, file.path) or source_of(db, file, self._taken)
+
     def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
         before = self.renamed.get(path)
@@ -339,6 +412,8 @@ class Survey:
             number = self.names.find(href, str(path))
             if number in self.files and self.files[number].is_shown:
                 self._note_shown(number, PRIVATE)
+                if path in self._conflicted:
+                    self._awaited[number] = path
 
     def _note_unread(self, path: Path, cause: OSError | None) -> None:
         # A folder may have notes.
@@ -348,7 +423,11 @@ class Survey:
     def _narrow_or_wait(self) -> None:
         """Narrow audiences as if an unread note were private and showed every file. Files that would lose
         readers by that wait, since the note may as well be shared."""
-        attachments = [file for file in self.files.values() if file.is_shown] if self._unread else []
+        attachments = [
+            file
+            for file in self.files.values()
+            if file.is_shown and (self._unread or file.number in self._awaited)
+        ]
         for file in attachments:
             self._note_shown(file.number, PRIVATE)
         self._narrow()
@@ -360,8 +439,12 @@ class Survey:
                 file.readers = file.readers if file.number in self.linked else unlimited
             elif audience == file.before and file.source and file.source.digest == file.file.digest:
                 file.readers = unlimited
-            else:
+            elif self._unread:
                 self.failed.append(failure(path, unreadable(path, self._unread[0])))
+                self.leave(file.number)
+            else:
+                note = shown(self._awaited[file.number])
+                self.failed.append(FailedFile(shown(path), f"it waits for the merge conflict in {note}"))
                 self.leave(file.number)
 
     def _note_shown(self, number: int, audience: str) -> None:
@@ -451,7 +534,7 @@ class Survey:
     def _reach(self, number: int, attachment: Surveyed) -> str:
         """Find the audience of a file that shows others."""
         one = self.files[number]
-        if one.is_doubted:
+        if one.is_doubted or one.is_kept_back:
             # The note may merely have changed, so its attachments keep their readers.
             return attachment.before or PRIVATE
         return PRIVATE if one.is_retracted else one.readers.audience(one.before)[0]
@@ -545,6 +628,15 @@ def begin_survey(
         bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
         unfolded=unfolded,
     )
+
+
+def _is_in_conflict(path: Path, captured: Captured) -> bool:
+    """Look for conflict marks in the file itself, since the text lacks the front matter."""
+    if captured.text is None:
+        return False
+    is_whole = captured.data is not None and captured.media_type != "text/markdown"
+    text = captured.text if is_whole else head_of(path).decode("utf-8", "replace")
+    return has_conflict_marks(text, is_note=path.name.lower().endswith(NOTE_SUFFIXES))
 
 
 def _is_plain(path: Path) -> bool:

@@ -23,7 +23,7 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
     """
     notes = []
     for one in survey.files.values():
-        if one.before is None:
+        if one.before is None or one.is_kept_back:
             continue
         if one.is_shared_archive:
             text = f"it is still for {readers_in_words(people, one.before)}, but {one.readers.reason}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 from functools import partial
 from pathlib import Path
@@ -72,3 +73,21 @@ async def test_more_readers_need_a_check_box(browser: Browser, tmp_path: Path) -
     await keep(to="private")
     assert 'name="widen"' in (await keep(to="public"))[1]
     assert (await keep(to="public", widen="yes"))[0] == 200
+
+
+@pytest.mark.slow
+async def test_a_kept_back_file_is_named_and_shared_in_one_step(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    notes = write(
+        tmp_path / "notes", {"kale.md": KALE, ".gitignore": "d*.md", "day.md": "# Day", "due.md": "# Due"}
+    )
+    await browser.send("/folders", do="follow", path=str(notes))
+    (notes / ".gitignore").unlink()
+    _, page = await browser.send("/folders", do="follow", path=str(notes))
+    boxes = dict(re.findall(r'name="(file-\d+)" value="(.*?)"', page))
+    assert len(boxes) == 2
+    _, page = await browser.send(
+        "/folders", do="share", path=str(notes), **{"file-1": html.unescape(boxes["file-1"])}
+    )
+    assert "1 file came in" in page and "<code>due.md" in page and "<code>day.md" not in page

@@ -9,6 +9,7 @@ import pytest
 
 from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
 from tests.support.sizes import promised
 
 
@@ -64,3 +65,35 @@ def test_a_link_to_a_draft_is_as_private_as_the_draft(tmp_path: Path) -> None:
     (tmp_path / "_drafts" / "plan.md").write_text("text")
     (tmp_path / "plan.md").symlink_to("_drafts/plan.md")
     assert capture_file(tmp_path / "plan.md").audience == "private"
+
+
+@pytest.mark.parametrize(
+    "mark",
+    [
+        "audience: private",
+        "private: true",
+        "draft: yes",
+        "publish: false",
+        "status: draft",
+        "tags: [private]",
+    ],
+)
+@pytest.mark.parametrize(
+    "text",
+    [
+        "# Title\n\n---\n{}\n---\nWords.",
+        "Some words.\n{}\n",
+        "---\ntitle: A\n---\n---\n{}\n---\nWords.",
+        "—\n{}\n—\nWords.",
+        "<<<<<<< HEAD\nOne.\n\nTwo.\n=======\n---\n{}\n---\nWords.\n>>>>>>> phone\n",
+    ],
+)
+def test_every_mark_counts_below_other_lines(text: str, mark: str) -> None:
+    assert capture_markdown(text.format(mark), fallback_title="").audience == "private"
+
+
+@pytest.mark.parametrize(
+    "text", ["A cake.\nSecret: butter\n", "A post.\ndraft: false\n", "Write this:\n\n```\ndraft: true\n```\n"]
+)
+def test_prose_and_code_are_no_marks(text: str) -> None:
+    assert capture_markdown(text, fallback_title="").audience is None

@@ -11,8 +11,8 @@ from collections.abc import AsyncIterator
 import pytest
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.text.encodings import decode_html
 from pknd.base.places import Place, place_of_host, place_of_ip
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.http_client.client import HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.site import Loopback, Site, redirect, serving, told

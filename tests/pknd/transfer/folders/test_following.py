@@ -5,88 +5,27 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
-from collections.abc import AsyncIterator, Mapping
-from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.exporting import SiteRequest
-from pkn_protocol.control.folders import FollowedFolder, FollowRequest
-from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import shown_by_waiting
 from pknd.transfer.importing.survey import Survey
 from tests.support.folders import KALE, write
-from tests.support.inside import Inside, until_so
+from tests.support.following import REST, Garden, following
+from tests.support.inside import until_so
 from tests.support.settling import settle
 
-REST = 0.3
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 SECRET = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
 DIARY = "---\naudience: private\n---\n# Diary\n\n![](scan.png)\n"
 LEEK = "# Leek\n\nLeeks like sun and water, and they stand some frost in winter.\n"
-
-
-class Garden:
-    """A daemon that follows a folder."""
-
-    def __init__(self, one: Inside, folder: Path) -> None:
-        self.one = one
-        self.folder = folder
-
-    async def follow(self, audience: str | None = None) -> ImportSummary:
-        wanted = FollowRequest(str(self.folder), audience, REST)
-        async with aclosing(self.one.daemon.transfer.folders.follow(wanted)) as steps:
-            async for step in steps:
-                if isinstance(step, ImportSummary):
-                    return step
-        raise AssertionError
-
-    async def state(self) -> FollowedFolder:
-        [found] = (await self.one.daemon.transfer.folders.listed()).folders
-        return found
-
-    async def items(self) -> dict[str, ItemSummary]:
-        return {
-            one.title: one
-            for one in (await self.one.daemon.library.items.listed(ListFilter(limit=200))).items
-        }
-
-    async def versions(self, title: str) -> int:
-        return len((await self.one.daemon.library.items.history((await self.items())[title].item)).versions)
-
-    async def titles(self) -> list[str]:
-        return sorted(await self.items())
-
-    async def has(self, title: str) -> bool:
-        return title in await self.items()
-
-    async def becomes(self, *titles: str) -> None:
-        await until_so("the items", self.titles, sorted(titles))
-
-    async def rests(self) -> None:
-        """Wait until a file that was written last has gone out, and with it all before it."""
-        write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
-        title = (self.folder / "last.md").read_text()[2:].strip()
-        await until_so("the last file", partial(self.has, title), True)
-        await settle()
-        assert (await self.state()).waiting == 0
-        (self.folder / "last.md").unlink()
-
-
-@asynccontextmanager
-async def following(
-    tmp_path: Path, files: Mapping[str, str | bytes], audience: str | None = None
-) -> AsyncIterator[Garden]:
-    ann = Inside("Ann", tmp_path)
-    garden = Garden(ann, write(tmp_path / "notes", files))
-    async with ann.running():
-        await garden.follow(audience)
-        yield garden
 
 
 async def test_changes_go_out_as_one_version_and_a_renamed_file_stays_the_same_item(tmp_path: Path) -> None:

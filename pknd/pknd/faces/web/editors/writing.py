@@ -19,11 +19,9 @@ from pknd.faces.web.common.words import few
 from pknd.faces.web.editors.draft_forms import opened
 from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
-from pknd.formats.capture.captured import first_line
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.titles import first_prose
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
-from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.marks import plain_markdown, plain_prose
 from pknd.library.publishing.uploads import hidden_names
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
@@ -76,7 +74,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         is_for_circle = any(one.name == audience for one in await face.circles())
         wanted = PublishRequest(
             text=text if text.strip() else sheet.title,
-            title=sheet.title or await asyncio.to_thread(_title_from_words, sheet),
+            title=sheet.title or await asyncio.to_thread(_title_from_files, sheet),
             tags=sheet.tags,
             folder=folder or None,
             kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
@@ -112,15 +110,14 @@ async def _context(face: Face) -> dict[str, Any]:
     return {"near": await face.speakers(), "circles": circles, "has_visual": await has_visual_editor()}
 
 
-def _title_from_words(sheet: Sheet) -> str | None:
-    """Name an untitled text by its first words as they are read, or else by its files."""
+def _title_from_files(sheet: Sheet) -> str | None:
+    """Name a text by its files, if it has no words that pkn could make a title of."""
     note = capture_markdown(sheet.text, fallback_title="")
-    if note.title:
+    if note.title or first_prose(note.excerpt or note.text or ""):
         return None
     # The text has the names of its files only until they are signed.
-    seen, hidden = without_comments(note.excerpt or note.text or ""), hidden_names(sheet.text)
-    names = [one.name for one in sheet.files if one.name not in hidden]
-    return first_line(plain_prose(seen)) or few(names) or first_line(plain_markdown(seen)) or None
+    hidden = hidden_names(sheet.text)
+    return few([one.name for one in sheet.files if one.name not in hidden]) or None
 
 
 def _check_same_readers(text: str, chosen: str) -> None:

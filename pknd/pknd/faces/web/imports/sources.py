@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import aclosing
@@ -22,7 +23,7 @@ from pkn_protocol.control.feeds import (
     RefreshFeedsRequest,
     SeenEntries,
 )
-from pkn_protocol.control.folders import FollowedFolder, FollowRequest
+from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
@@ -51,7 +52,9 @@ def routes() -> list[web.RouteDef]:
         web.get("/feeds.opml", _opml),
         web.post("/items/{item}/download", _download),
         web.get("/folders", _folders),
-        web.post("/folders", _form(_folders, plan=_plan, follow=_follow, unfollow=_unfollow)),
+        web.post(
+            "/folders", _form(_folders, plan=_plan, follow=_follow, share=_share_kept, unfollow=_unfollow)
+        ),
     ]
 
 
@@ -202,6 +205,7 @@ async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
         widen=True,
         pages=await _is_for_circle(face, fields) if known is None else known.pages,
         folder=field(fields, "into") or None,
+        as_followed=True,
     )
     return {"plan": await _summary(face.transfer.work.import_paths(wanted)), "planned": wanted}
 
@@ -219,6 +223,18 @@ async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
         continues=field(fields, "continue") == "yes",
     )
     return {"followed": await _summary(face.transfer.folders.follow(wanted))}
+
+
+async def _share_kept(face: Face, fields: _Fields) -> dict[str, object]:
+    # As JSON, since a form changes the line ends in a name.
+    try:
+        files = tuple(str(json.loads(field(fields, name))) for name in fields if name.startswith("file-"))
+    except ValueError:
+        files = ()
+    if not files:
+        raise DomainError(ErrorCode.BAD_REQUEST, "no file is chosen", "tick the files that you want to share")
+    wanted = ShareKeptRequest(field(fields, "path"), files)
+    return {"followed": await _summary(face.transfer.folders.share_kept(wanted))}
 
 
 async def _unfollow(face: Face, fields: _Fields) -> dict[str, object]:

@@ -6,10 +6,10 @@ import re
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
+from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.entities import unescape
 
 MOST_BYTES = 256 * 1024 * 1024

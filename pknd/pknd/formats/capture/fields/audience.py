@@ -52,6 +52,7 @@ _BUILD = frozenset({"build"})
 _NO = frozenset(
     {"false", "no", "n", "f", "off", "0", "nil", "none", "never", "nein", "non", "not yet", "later", "soon"}
 )
+_YES = frozenset({"true", "yes", "y", "t", "on", "1", "ja", "oui"})
 _HELD_BACK = frozenset(
     [
         "draft",
@@ -180,6 +181,29 @@ def _bare(name: str) -> str:
 
 
 _NAMES = _HOLDS_BACK | _LETS_OUT | _STATUS | _VISIBILITY | _BUILD
+
+
+def is_mark(name: str, value: str, *, in_prose: bool) -> bool:
+    """Tell whether a stray field would keep a text private as front matter.
+
+    Prose has lines such as `Secret: butter`, so only plain words count there.
+    """
+    words = re.findall(r"[\w/]+", value.casefold())
+    if name in ("tag", "tags"):
+        return readers_of((), words).audience is not None
+    value = value.strip(" \t\r\n\"'“”„‘’,;:")
+    is_plain = value.casefold() in _NO or value.casefold() in _YES or value.casefold() in _HELD_BACK
+    return (is_plain or not in_prose) and _held_back(name, value) is not None
+
+
+def holds_back_within(value: Value) -> bool:
+    """Tell whether a field such as `draft: true` stands at any depth of a value."""
+    if isinstance(value, list):
+        return any(map(holds_back_within, value))
+    return isinstance(value, dict) and any(
+        (_bare(key) in _ANYWHERE and _held_back(key, inner) is not None) or holds_back_within(inner)
+        for key, inner in value.items()
+    )
 
 
 def names_readers(name: str) -> bool:

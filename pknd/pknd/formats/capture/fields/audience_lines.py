@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from itertools import islice, takewhile
 
-from pknd.formats.capture.fields.audience import AUDIENCE
+from pknd.formats.capture.fields.audience import AUDIENCE, PRIVATE, holds_back_within, is_mark, readers_of
 from pknd.formats.capture.fields.lines import FENCES, bare, fence_end, first_line_at, paragraph_end
 from pknd.formats.capture.fields.parsing import KEY, Field, Value, folded, visible
 
@@ -18,13 +19,66 @@ _AUDIENCE_WORD = re.compile(
     r"[\s\"'“”„‘’\[({]*(?:private|trusted|public)[\s\"'“”‘’\])},;.]*(?:#.*)?$", re.IGNORECASE
 )
 _PARTS = ("aud", "dience")
+_CONFLICT_MARK = re.compile(r"(?:<{7,}|={7,}|\|{7,}|>{7,})(?: .*)?")
+_LIST_ENTRY = re.compile(r"\s*-\s+(\S+)\s*")
+_MAX_CONFLICT_MARKS = 64
+
+_Finder = Callable[..., int | None]
 
 
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
     """Return an error message if a text has a misplaced or misspelled `audience` field, or else "".
 
+    A misplaced mark such as `private: true` counts too.
     `head` is the start of the text. Its first `end` lines are front matter, parsed into `entries`.
     """
+    return unread_field(entries, head, end) or _unread_mark(entries, head, end)
+
+
+def _unread_mark(entries: Sequence[Field], head: str, end: int) -> str:
+    has_conflict = "<<<<<<<" in head
+    if not (has_conflict or any(sign in head for sign in ":=：")):
+        return ""
+    lines = head.splitlines(keepends=True)
+    rest = first_line_at(lines, end)
+    line = next((entry.line for entry in entries if holds_back_within(entry.value)), None)
+    if line is None and rest is not None:
+        line = _stray_line(lines, rest, _mark_line)
+    if line is None and has_conflict:
+        line = _in_conflict(lines)
+    # A mark that is read as a field gives its own reason.
+    if line is None or readers_of(entries).audience == PRIVATE:
+        return ""
+    return f"line {line}: this seems to keep the text private, but is not in the front matter"
+
+
+def _in_conflict(lines: Sequence[str]) -> int | None:
+    """Find a field at the top of either side of a merge conflict."""
+    marks = (at for at, line in enumerate(lines) if _CONFLICT_MARK.fullmatch(line.rstrip()))
+    for at in islice(marks, _MAX_CONFLICT_MARKS):
+        if (begin := first_line_at(lines, at + 1)) is None:
+            break
+        if line := _stray_line(lines, begin, _mark_line) or _stray_line(lines, begin, audience_line):
+            return line
+    return None
+
+
+def _mark_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
+    """Find a line like `private: true`, as `audience_line` does."""
+    for at in range(begin, end):
+        if (match := KEY.match(text := visible(lines[at]))) is None:
+            continue
+        name, value = folded(match["key"]), text[match.end() :]
+        if name in ("tag", "tags") and not value.strip():
+            listed = takewhile(bool, (_LIST_ENTRY.fullmatch(lines[below]) for below in range(at + 1, end)))
+            value = " ".join(entry[1] for entry in listed if entry)
+        if is_mark(name, value.partition(" # ")[0], in_prose=word):
+            return at + 1
+    return None
+
+
+def unread_field(entries: Sequence[Field], head: str, end: int) -> str:
+    """Look for the `audience` field alone. In data such as package.json, `private` has its own meaning."""
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
         return ""
@@ -42,7 +96,7 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
     rest = first_line_at(lines, end)
     if rest is None or (AUDIENCE in names and not end):
         return ""
-    line = _stray_line(lines, rest)
+    line = _stray_line(lines, rest, audience_line)
     return "" if line is None else _misplaced(line)
 
 
@@ -61,8 +115,8 @@ def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = Fa
     return None
 
 
-def _stray_line(lines: Sequence[str], at: int) -> int | None:
-    """Find an `audience:` line that was put at the top of the body instead of in the front matter.
+def _stray_line(lines: Sequence[str], at: int, find: _Finder) -> int | None:
+    """Find a field that was put at the top of the body instead of in the front matter.
 
     The body starts at `lines[at]`. Return the line's number (from 1), or None.
     """
@@ -76,17 +130,17 @@ def _stray_line(lines: Sequence[str], at: int) -> int | None:
     if opening in FENCES:
         end = fence_end(lines, at)
         if end is None:
-            return audience_line(lines, begin, paragraph_end(lines, begin), word=True)
-        return audience_line(lines, begin, end)
+            return find(lines, begin, paragraph_end(lines, begin), word=True)
+        return find(lines, begin, end)
     if _LIKE_A_FENCE.fullmatch(opening) is not None:
         begin = first_line_at(lines, at + 1)
-        return None if begin is None else audience_line(lines, begin, paragraph_end(lines, begin))
+        return None if begin is None else find(lines, begin, paragraph_end(lines, begin))
     # Fields without a line before them, or a heading before the front matter.
     end = paragraph_end(lines, at)
     following = first_line_at(lines, end)
     if following is not None and bare(lines[following]) in FENCES[:2]:
         end = paragraph_end(lines, following)
-    return audience_line(lines, at, end, word=True)
+    return find(lines, at, end, word=True)
 
 
 def _is_within(value: Value) -> bool:

@@ -147,7 +147,8 @@ _CONFLICT_TIME = re.compile(
     r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
 )
 _MERGE_TOOL = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
-_CONFLICT_COPY = "a copy from a sync conflict"
+CONFLICT_COPY = "a copy from a sync conflict"
+_HIDDEN_TEMPORARY = re.compile(r"\.goutputstream-\w+|\..+\.\w+\.[A-Za-z0-9]{6}")  # GNOME, rsync
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
@@ -166,7 +167,7 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
     for project in _BUILDS.get(name, ()):
         if project in beside or ("*" in project and any(fnmatchcase(one, project) for one in beside)):
             return f"built files, by {project} beside it"
-    return _CONFLICT_COPY if _is_conflict_copy(name.lower()) else None
+    return CONFLICT_COPY if _is_conflict_copy(name.lower()) else None
 
 
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
@@ -192,7 +193,7 @@ def clutter_file(name: str) -> str | None:
     if _MERGE_TOOL.search(name):
         return "a copy from a merge conflict"
     if re.search(r"\.Conflict\.\w+$", name):  # Resilio
-        return _CONFLICT_COPY
+        return CONFLICT_COPY
     name = name.lower()
     if name.startswith(("~$", ".~lock.", ".#")) or name.endswith((".laccdb", ".idlk")):
         return "a lock file"
@@ -206,7 +207,12 @@ def clutter_file(name: str) -> str | None:
         return PLACEHOLDER
     if _TEMPORARY.search(name) or name == _VIM_TEST:
         return "a temporary file"
-    return _CONFLICT_COPY if _is_conflict_copy(name) else None
+    return CONFLICT_COPY if _is_conflict_copy(name) else None
+
+
+def is_transient(name: str) -> bool:
+    """Tell whether a file is only a step of a download, a save or a merge."""
+    return clutter_file(name) is not None or _HIDDEN_TEMPORARY.fullmatch(name) is not None
 
 
 def _is_conflict_remark(remark: str) -> bool:

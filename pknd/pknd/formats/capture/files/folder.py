@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
+from enum import Enum, auto
 from pathlib import Path
 from typing import Protocol
 
@@ -15,6 +16,7 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import (
+    CONFLICT_COPY,
     MAILBOX_FOLDER,
     NEVER_TAKEN,
     PACKAGE,
@@ -37,6 +39,14 @@ from pknd.formats.capture.secrets.files import (
 MOST_LEVELS = 64
 
 
+class Memory(Enum):
+    """How something that is left out is remembered, so that it does not go out when the reason vanishes."""
+
+    FILE = auto()
+    FOLDER = auto()  # With its files, unless they are too many.
+    TREE = auto()  # As a whole, and unread.
+
+
 @value_class
 class FoundFile:
     """File or folder found while listing a folder for an import."""
@@ -48,6 +58,8 @@ class FoundFile:
     secret: bool = False  # It is skipped because it contains keys or passwords.
     corrected: bool = False  # Releases up to 0.6 took it.
     cause: OSError | None = None  # The failed read behind the problem.
+    memory: Memory | None = None
+    waits: bool = False  # It is skipped only because it was kept back before.
 
 
 def waiting_file(path: Path, root: Path, cause: OSError) -> FoundFile:
@@ -59,6 +71,9 @@ class KnownFiles(Protocol):
 
     def enter(self, folder: str) -> None:
         """Note that the current scan has found `folder`. Called before the folder's files are checked."""
+
+    def kept_back(self, folder: str) -> str | None:
+        """Return why a whole folder waits for the user's yes, or None if it does not."""
 
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
         """Tell whether a regular file is unchanged since the earlier scan. Raises OSError."""
@@ -108,7 +123,10 @@ def walk(
             try:
                 is_checked = not everything and absolute not in also and absolute.is_file()
                 secret = secret_file(str(absolute), absolute.name) if is_checked else None
-                yield FoundFile(absolute, absolute.parent, ignored=secret, secret=secret is not None)
+                if secret is None:
+                    yield FoundFile(absolute, absolute.parent)
+                else:
+                    yield _Reason(secret, secret=True, memory=Memory.FILE).of(absolute, absolute.parent)
             except OSError as error:
                 yield waiting_file(absolute, absolute.parent, error)
 
@@ -118,9 +136,15 @@ class _Reason:
     words: str
     secret: bool = False
     corrected: bool = False
+    memory: Memory | None = None
 
     def of(self, path: Path, root: Path) -> FoundFile:
-        return FoundFile(path, root, ignored=self.words, secret=self.secret, corrected=self.corrected)
+        return FoundFile(
+            path, root, ignored=self.words, secret=self.secret, corrected=self.corrected, memory=self.memory
+        )
+
+
+_PACKAGE = _Reason(PACKAGE, corrected=True, memory=Memory.TREE)
 
 
 @value_class
@@ -152,9 +176,12 @@ class _Walk:
         reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
         parent = Path(folder)
         if reason is None and judged and not chosen and is_package(parent.name, names):
-            reason = None if self._wants_package(parent, rules) else _Reason(PACKAGE, corrected=True)
+            reason = None if self._wants_package(parent, rules) else _PACKAGE
         if reason is not None:
             yield reason.of(parent, self.root)
+            return
+        if level and self.known is not None and (why := self.known.kept_back(folder)):
+            yield FoundFile(parent, self.root, ignored=why, memory=Memory.TREE, waits=True)
             return
         rules = rules.inside(folder, names)
         if self.known is not None:
@@ -231,16 +258,17 @@ class _Walk:
         if self._is_taken(path):
             return None
         if (secret := secret_folder(name)) is not None:
-            return _Reason(secret, secret=True)
+            return _Reason(secret, secret=True, memory=Memory.TREE)
         if chosen:
             return None
         said = rules.ignoring(path, is_folder=True)
         if said:
-            return _Reason(f"by {said}", corrected=not rules.ignoring(path, is_folder=True, literally=True))
-        clutter = None if said == "" else clutter_folder(name, beside)
-        if clutter is None and name.startswith("."):
-            clutter = HIDDEN
-        return None if clutter is None else _Reason(clutter)
+            corrected = not rules.ignoring(path, is_folder=True, literally=True)
+            memory = Memory.TREE if clutter_folder(name, beside) else Memory.FOLDER
+            return _Reason(f"by {said}", corrected=corrected, memory=memory)
+        if said != "" and (clutter := clutter_folder(name, beside)):
+            return _Reason(clutter, memory=None if clutter == CONFLICT_COPY else Memory.TREE)
+        return _Reason(HIDDEN) if name.startswith(".") else None
 
     def why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
         """Return why an import skips a file, or None if it does not. Blocking.
@@ -265,7 +293,7 @@ class _Walk:
         reason = None if is_wanted else _by_rules(entry, rules, is_hidden=mark == "hidden")
         try:
             if (secret := secret_file(entry.path, entry.name)) is not None:
-                return _Reason(secret, secret=True)
+                return _Reason(secret, secret=True, memory=Memory.FILE)
         except OSError:
             if reason is None:
                 raise
@@ -276,9 +304,8 @@ class _Walk:
 
 def _by_rules(entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool) -> _Reason | None:
     if said := rules.ignoring(entry.path, is_folder=False):
-        return _Reason(
-            f"by {said}", corrected=not rules.ignoring(entry.path, is_folder=False, literally=True)
-        )
+        corrected = not rules.ignoring(entry.path, is_folder=False, literally=True)
+        return _Reason(f"by {said}", corrected=corrected, memory=Memory.FILE)
     clutter = None if said == "" else clutter_file(entry.name)
     if clutter is None and (entry.name.startswith(".") or is_hidden):
         clutter = HIDDEN
@@ -355,9 +382,9 @@ def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
     The names may show that the folder holds secrets or clutter. Clutter counts only if `judged` is true.
     """
     if (secret := secret_by_entries(names)) is not None:
-        return _Reason(secret, secret=True)
+        return _Reason(secret, secret=True, memory=Memory.TREE)
     clutter = clutter_by_content(names) if judged else None
-    return None if clutter is None else _Reason(clutter)
+    return None if clutter is None else _Reason(clutter, memory=Memory.TREE)
 
 
 def _beside(path: Path) -> AbstractSet[str]:

@@ -13,6 +13,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of, text_format
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
+from pkn_protocol.text.encodings import decode_other
 from pknd.formats.capture.captured import (
     ANALYSED_TEXT_BYTES,
     REFERENCE_ABOVE_BYTES,
@@ -42,7 +43,6 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, without_comments
-from pknd.formats.capture.syntax.encodings import decode_other
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pkn_protocol.file_formats import text_format
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.fields.audience import Readers, readers_of
-from pknd.formats.capture.fields.audience_lines import unread_audience
+from pknd.formats.capture.fields.audience_lines import unread_field
 from pknd.formats.capture.fields.front_matter import (
     FRONT_MATTER_CHARS,
     FrontMatter,
@@ -88,7 +88,7 @@ def capture_data(text: str, media_type: str, *, name: str) -> Captured:
     readers = Readers()
     if has_front_matter(head):  # Here front matter only decides who may see the file.
         readers = read_front_matter(text).readers
-    elif unread := unread_audience((), head, 0):
+    elif unread := unread_field((), head, 0):
         readers = readers_of((), unread=unread)
     return narrowed(_text(text, media_type, name), readers)
 

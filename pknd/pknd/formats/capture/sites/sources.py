@@ -13,6 +13,7 @@ from pathlib import Path
 
 import yaml
 
+from pkn_protocol.text.encodings import decode_other
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -21,7 +22,6 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import read_error, unless_absent
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.encodings import decode_other
 from pknd.formats.capture.syntax.headings import leading_heading
 
 EXCLUDING = ("exclude_docs", "draft_docs")

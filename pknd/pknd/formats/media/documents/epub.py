@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pknd.formats.capture.syntax.encodings import decode_html
+from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, resolved

@@ -10,8 +10,8 @@ from email.policy import default
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import document_format
+from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction, whole
 from pknd.formats.missing_text import Problem

@@ -13,11 +13,11 @@ from urllib.parse import quote
 
 from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
+from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, CaptureError, ItemKind
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.reading import file_name, shown, stem_of, title_of
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html_documents import clear_hidden, document_text, markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of

@@ -40,7 +40,10 @@ SET_UP = (
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
 )
 """Tables of the user's setup and drafts, and of the daemon's knowledge, copied unchecked."""
-KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
+KEPT = (
+    *("source", "import_run", "import_item", "kept_back"),
+    *("floor", "retracted", "retracted_record", "erased_record"),
+)
 """Tables that prevent repeated imports and ingests, merged with the backup's."""
 KEPT_WORDS = ("kept_record", "kept_block", "kept_copy")
 """Tables of the user's words that others erased. Peers no longer have them."""

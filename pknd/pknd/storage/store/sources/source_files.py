@@ -6,6 +6,7 @@ import json
 import os
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
 
@@ -171,6 +172,12 @@ def describe_sources(db: sqlite3.Connection, files: Iterable[SourceFile]) -> Non
 
 def move_source(db: sqlite3.Connection, old: Path, new: Path) -> None:
     db.execute("UPDATE OR REPLACE source SET path = ? WHERE path = ?", (os.fsencode(new), os.fsencode(old)))
+
+
+def relocate_sources(db: sqlite3.Connection, moved: Sequence[tuple[Source, Path]]) -> None:
+    """Give sources new paths all at once, since one may take the path of another."""
+    db.executemany("DELETE FROM source WHERE path = ?", [(os.fsencode(source.path),) for source, _ in moved])
+    put_sources(db, [replace(source, file=replace(source.file, path=path)) for source, path in moved])
 
 
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
@@ -35,7 +36,6 @@ from pknd.formats.capture.exports.unfolding import STRAYS, Unfolding
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import read_entry, visible_files
 from pknd.formats.capture.omissions import OmissionKind, Omissions
-from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element, parsed_html
 
 _ID = re.compile(r"(?:.*_)?(\d+)\.html?")

@@ -1,0 +1,107 @@
+"""The user's editor, and the file that it works on. The file goes only once its text is safe."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from pkn_cli.context import EDITED
+from pkn_cli.failures import Failure
+from pkn_system import system
+
+_INSTANT_SECONDS = 2.0
+"""An editor that ends sooner without a change has probably left its window open."""
+_NOT_FOUND = (126, 127)
+
+
+class EditorFile:
+    """Temporary file with a text, which only its owner can read."""
+
+    def __init__(self, text: str) -> None:
+        # A folder of its own also hides the editor's backups, and a file that the editor saves anew.
+        folder = Path(tempfile.mkdtemp(prefix="pkn-text-"))
+        system.make_private(folder)
+        self.path = folder / "text.md"
+        self._before = text.encode("utf-8", "replace")
+        self._is_open = False
+        with os.fdopen(system.open_descriptor(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "wb") as file:
+            file.write(self._before)
+
+    def edit(self) -> None:
+        """Run the editor, and wait for it.
+
+        Raises:
+            Failure: it did not start, ended with an error, or returned at once.
+        """
+        editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.usual_editor()
+        began = time.monotonic()  # noqa: TID251 - the command has no Environment
+        saved = self._saved_at()
+        try:
+            status = system.run_editor(editor, self.path)
+        except (OSError, subprocess.SubprocessError) as error:
+            raise Failure("editor-failed", f'the editor "{editor}" did not start: {error}') from error
+        if status in _NOT_FOUND:
+            raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
+        if status:
+            raise Failure(
+                "editor-failed", f'the editor "{editor}" ended with an error, so nothing was published'
+            )
+        is_untouched = self._saved_at() == saved and not self.is_changed
+        seconds = time.monotonic() - began  # noqa: TID251
+        self._is_open = is_untouched and seconds < _INSTANT_SECONDS
+
+    @property
+    def is_changed(self) -> bool:
+        try:
+            return self.path.read_bytes() != self._before
+        except FileNotFoundError:
+            return False
+
+    def check_waited(self) -> None:
+        """Raise Failure if the editor returned at once."""
+        if self._is_open:
+            raise Failure(
+                "unchanged",
+                "the editor returned at once and you changed nothing, so nothing was published",
+                'an editor with its own window has to wait, as in EDITOR="code --wait"',
+            )
+
+    def keep(self) -> str | None:
+        """Keep the file after a failure if it matters, and return a sentence that names it."""
+        if not (self.is_changed or self._is_open):
+            self.remove()
+            return None
+        with suppress(FileNotFoundError):
+            self.path.chmod(0o600)
+        return (
+            f"your text is in {self.path}" if self.is_changed else f"what you save there stays in {self.path}"
+        )
+
+    def remove(self) -> None:
+        import shutil
+
+        # An editor's swap file may be all that is left of a text.
+        if any(file.suffix.startswith((".sw", ".save")) for file in self.path.parent.iterdir()):
+            system.delete(self.path)
+        else:
+            shutil.rmtree(self.path.parent, ignore_errors=True)
+
+    def _saved_at(self) -> int | None:
+        try:
+            return self.path.stat().st_mtime_ns
+        except FileNotFoundError:
+            return None
+
+
+def open_editor(text: str) -> EditorFile:
+    """Let the user edit a text. The running command removes the file, or names it if it fails."""
+    file = EditorFile(text)
+    click.get_current_context().meta.setdefault(EDITED, []).append(file)
+    file.edit()
+    return file

@@ -1,0 +1,84 @@
+"""Texts that have changed places, as when files are swapped, archived or renumbered. Items follow them."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Mapping
+from pathlib import Path
+
+from pkn_system import system
+from pknd.library.contents.fingerprints import phrases
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.files import is_telling
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import get, time_of
+from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
+from pknd.transfer.importing.file_marks import head_of
+
+_MIN_KEPT = 0.5
+"""A file that keeps this share of its phrases was edited. Another file with its old text is a backup."""
+_MAX_TWINS = 20
+"""A content that more items have is a form, and tells nothing."""
+
+
+def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path, bytes]) -> dict[Path, Path]:
+    """Find the earlier paths of texts whose old or new path is taken; blocking.
+
+    `contents` has the digests of the new and changed files. Plain renamings are left to `source_of`.
+    """
+    noted = {path: source_at(db, path) for path in contents}
+    changed = {
+        path: content
+        for path, content in contents.items()
+        if (source := noted[path]) is None or source.file.content != content
+    }
+    if not any(noted[path] for path in changed):
+        return {}
+    pairs = [
+        (path, source)
+        for path, content in changed.items()
+        for source in _twins(db, content)
+        if source.path in changed or (noted[path] is not None and not os.path.lexists(source.path))
+    ]
+    # Of several copies, the file itself comes first, and then one with the same name.
+    pairs.sort(key=lambda pair: (not _was_renamed(db, *pair), pair[0].name != pair[1].path.name))
+    targets = {path for path, _ in pairs}
+    moves: dict[Path, Path] = {}
+    taken: set[Path] = set()
+    for path, source in pairs:
+        if path in moves or source.path in taken:
+            continue
+        if source.path in targets or _was_renamed(db, path, source) or not _is_edited(db, files, source):
+            moves[path] = source.path
+            taken.add(source.path)
+    return moves
+
+
+def _twins(db: sqlite3.Connection, content: bytes) -> list[Source]:
+    twins = sources_with_content(db, content) if content else []
+    return twins if len(twins) <= (_MAX_TWINS if is_telling(content) else 1) else []
+
+
+def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
+    """Tell a renamed file from a copy: it is older than the file at its old path, and than its version."""
+    try:
+        birth, successor = (system.birth_time(name, os.lstat(name)) for name in (path, source.path))
+    except OSError:
+        return False
+    if birth is None or successor is None:
+        return False
+    return birth < successor and birth // 1_000_000 <= (time_of(db, source.record) or 0)
+
+
+def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
+    """Tell whether the file at a source's path still has most of its published text."""
+    version = get(db, source.record)
+    published = None if version is None else stored_text(db, files, version.record)
+    if published is None or not published.text:
+        return False
+    text = head_of(source.path).decode("utf-8", "replace")
+    before = set(phrases(published.text))
+    if not before:
+        return published.text.strip() in text
+    return len(before.intersection(phrases(text))) >= _MIN_KEPT * len(before)

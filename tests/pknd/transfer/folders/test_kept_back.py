@@ -1,0 +1,235 @@
+"""What a followed folder has kept back stays back, and an item follows its text."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.items import PublishRequest
+from pknd.storage.store.sources import kept_back
+from pknd.transfer.importing import remembering
+from tests.support.folders import imported, write
+from tests.support.following import following
+from tests.support.inside import Inside, until_so
+from tests.support.page import KEY
+
+BREAD = "# Bread\n\nBake it for forty minutes in a hot oven, and let it cool on a rack.\n"
+SOUP = "# Soup\n\nSweat two leeks in butter, add stock, and simmer for half an hour.\n"
+MONDAY = "# Monday\n\nMy neighbour is insufferable, and so is his dog, which barks all night.\n"
+BANK = "# Bank\n\nThe mortgage is refused, and we have to look for a smaller flat by June.\n"
+CONFLICT = "<<<<<<< HEAD\nForty.\n=======\nFifty.\n>>>>>>> phone\n"
+PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
+JOURNAL = {"bread.md": BREAD, ".gitignore": "journal/\n*.own.md\n", "journal/monday.md": MONDAY}
+
+
+def append(path: Path, text: str) -> None:
+    with path.open("a") as file:
+        file.write(text)
+
+
+async def test_an_ignored_file_waits_until_one_step_shares_it(tmp_path):
+    async with following(tmp_path, JOURNAL) as garden:
+        (garden.folder / ".gitignore").unlink()
+        write(garden.folder, {"journal/tuesday.md": "# Tuesday\n", "soup.md": SOUP})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup"}
+        assert await garden.kept() == {"journal/monday.md", "journal/tuesday.md"}
+        [alert] = await garden.one.daemon.transfer.folders.alerts()
+        assert "monday.md" in alert.text
+        await garden.share("journal/monday.md")
+        append(garden.folder / "journal/monday.md", "More.\n")
+        await garden.rests()
+        assert await garden.versions("Monday") == 2
+        assert await garden.kept() == {"journal/tuesday.md"}
+        await garden.share("journal/tuesday.md")
+        write(garden.folder, {"journal/friday.md": "# Friday\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup", "Monday", "Tuesday", "Friday"}
+        assert not await garden.one.daemon.transfer.folders.alerts()
+
+
+@pytest.mark.slow
+async def test_a_file_is_known_by_path_identity_or_content_also_after_a_restart(tmp_path):
+    own = {f"{name}.own.md": f"# Own {name}\n" for name in ("moved", "copied", "over")}
+    files = {**JOURNAL, **own, "key.md": KEY + "# Key\n", "soup.md": SOUP, "journal/empty.md": "\n"}
+    async with following(tmp_path, files) as garden:
+        notes = garden.folder
+    (notes / "journal").rename(notes / "journal-2026")
+    (notes / "moved.own.md").rename(notes / "moved.md")
+    append(notes / "moved.md", "Edited.\n")
+    shutil.copy(notes / "copied.own.md", notes / "copy.md")
+    shutil.copy(notes / "over.own.md", notes / "soup.md")
+    (notes / "key.md").unlink()
+    write(notes, {"key.md": "# Key\n", "blank.md": "\n"})
+    async with garden.one.running():
+        await garden.rests()
+        journal = {"journal-2026/monday.md", "journal-2026/empty.md"}
+        assert await garden.kept() == {*journal, "moved.md", "copy.md", "soup.md", "key.md"}
+        write(notes, {"new": "# Own copied\n\nSaved as a new file.\n"})
+        (notes / "new").replace(notes / "copy.md")
+        await garden.rests()
+        await garden.follow()
+        assert await garden.shared() == {"Bread", "Soup", "blank"}
+        assert "copy.md" in await garden.kept()
+    stored = b"".join(path.read_bytes() for path in garden.one.folder.glob("pkn.db*"))
+    assert b"insufferable" not in stored and b"monday.md" not in stored
+
+
+@pytest.mark.slow
+async def test_ordinary_files_go_on_by_themselves(tmp_path):
+    rules = "*.part\n*.tmp\n*.own.md\nbackup/\ntemplates/\n"
+    files = {".gitignore": rules, "soup.md.part": SOUP, "x.own.md": MONDAY, "bread.md": BREAD}
+    async with following(
+        tmp_path, {**files, "backup/bread.md": BREAD, "templates/day.md": "# Day\n"}
+    ) as garden:
+        notes = garden.folder
+        (notes / "x.own.md").unlink()
+        # Most file systems give it the inode that has just become free.
+        write(notes, {"fresh.md": "# Fresh\n", "day.md": "# Day\n"})
+        (notes / "soup.md.part").rename(notes / "soup.md")
+        (notes / "bread.md").rename(notes / "loaf.md")
+        await garden.rests()
+        write(notes, {"day.md": "# Day\n\nFilled in.\n", "loaf.md": BREAD + "More.\n"})
+        backup = write(notes, {"backup/loaf.md": BREAD + "More.\n"}) / "backup/loaf.md"
+        # A backup is written later than its note, which a file system's clock shows after a tick.
+        while backup.stat().st_mtime_ns <= (notes / "loaf.md").stat().st_ctime_ns:
+            backup.touch()
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup", "Fresh", "Day"}
+        assert not await garden.kept()
+
+
+@pytest.mark.slow
+async def test_naming_a_file_or_stating_its_audience_is_a_yes(tmp_path):
+    stated = "---\naudience: trusted\n---\n"
+    files = {**JOURNAL, "journal/bank.md": BANK, "journal/soup.md": stated + SOUP}
+    async with following(tmp_path, files) as garden:
+        journal = garden.folder / "journal"
+        (garden.folder / ".gitignore").unlink()
+        await garden.rests()
+        await garden.one.daemon.library.items.publish(PublishRequest(str(journal / "monday.md")))
+        assert await garden.kept() == {"journal/bank.md", "journal/soup.md"}
+        write(journal, {"monday.md": MONDAY + "More.\n", "bank.md": stated + BANK})
+        append(journal / "soup.md", "It had its audience while it was ignored.\n")
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Monday", "Bank"}
+        assert await garden.versions("Monday") == 2
+
+
+@pytest.mark.slow
+async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
+    monkeypatch.setattr(remembering, "MAX_IN_FOLDERS", 4)
+    large = {f"large/{number}.md": f"# Large {number}\n" for number in range(5)}
+    files = {**JOURNAL, **large, ".pknignore": "large\n", "node_modules/a/README.md": "# Package\n"}
+    async with following(tmp_path, files) as garden:
+        (garden.folder / "node_modules").rename(garden.folder / "old")
+        (garden.folder / ".pknignore").unlink()
+        shutil.copy(garden.folder / "journal/monday.md", garden.folder)
+        await garden.rests()
+        assert await garden.kept() == {"old", "large", "monday.md"}
+        await garden.share("large")
+        write(garden.folder, {"large/new.md": "# New\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "New", *(f"Large {number}" for number in range(5))}
+
+
+@pytest.mark.slow
+async def test_the_memory_is_bounded(tmp_path, monkeypatch):
+    monkeypatch.setattr(kept_back, "MAX_ROWS", 15)
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {".gitignore": "*.log\n"})
+
+    def rows() -> int:
+        return ann.env.store.read_now(lambda db: db.execute("SELECT count(*) FROM kept_back").fetchone()[0])
+
+    async with ann.running():
+        for number in range(12):
+            await imported(ann, write(notes, {"a.log": "line\n" * (number + 1)}))
+        assert rows() == kept_back.MAX_CONTENTS
+        await imported(ann, write(notes, {f"{number}.log": str(number) for number in range(20)}))
+        assert rows() == 15
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_followed", [True, False])
+async def test_items_follow_their_texts(tmp_path, is_followed):
+    files = {
+        "a.md": BREAD,
+        "b.md": SOUP,
+        "1.md": "# One\n",
+        "2.md": "# Two\n",
+        "week.md": BANK,
+        "log.md": MONDAY,
+    }
+    async with following(tmp_path, {"other.md": "# Other\n"}) as garden:
+        notes = write(garden.folder if is_followed else tmp_path / "imported", files)
+        await imported(garden.one, notes / "week.md", audience="private")
+        await imported(garden.one, notes)
+        await garden.rests()
+        before = await garden.items()
+        for old, new in [("a", "x"), ("b", "a"), ("x", "b"), ("2", "3"), ("1", "2"), ("week", "week-12")]:
+            (notes / f"{old}.md").rename(notes / f"{new}.md")
+        # A backup takes no item along.
+        shutil.copy(notes / "log.md", notes / "log-old.md")
+        write(notes, {"1.md": "# Zero\n", "week.md": "# Next\n", "log.md": MONDAY.replace("Monday", "Log")})
+        for _ in range(2):
+            await (garden.rests() if is_followed else imported(garden.one, notes))
+        after = await garden.items()
+        for title in ("Bread", "Soup", "One", "Two", "Bank"):
+            assert after[title].item == before[title].item
+        assert after["Log"].item == before["Monday"].item
+        assert await garden.shared() == {"Other", "Bread", "Soup", "Zero", "One", "Two", "Log", "Monday"}
+        write(notes, {"b.md": BREAD.replace("Bread", "Loaf")})
+        await (garden.rests() if is_followed else imported(garden.one, notes))
+        assert (await garden.items())["Loaf"].item == before["Bread"].item
+
+
+@pytest.mark.slow
+async def test_a_repeated_import_asks_and_a_script_shares_no_private_text(tmp_path):
+    async with following(tmp_path, {"soup.md": SOUP}) as garden:
+        notes = write(tmp_path / "imported", {**JOURNAL, "bank.md": "---\nprivate: true\n---\n" + BANK})
+        await imported(garden.one, notes)
+        write(notes, {".gitignore": "", "copy.md": BANK.strip()})
+        declined = await imported(garden.one, notes, share_kept=False)
+        assert {Path(file["path"]).name for file in declined["kept_back"]} == {"monday.md", "copy.md"}
+        script = await imported(garden.one, notes, widen=True)
+        assert [Path(file["path"]).name for file in script["kept_back"]] == ["copy.md"]
+        assert [Path(file["path"]).name for file in script["notes"]] == ["monday.md"]
+        assert await garden.shared() == {"Soup", "Bread", "Monday"}
+        assert (await imported(garden.one, notes, share_kept=True))["by_audience"] == {"trusted": 1}
+
+
+@pytest.mark.slow
+async def test_a_conflict_waits_with_its_picture_and_goes_on_by_itself(tmp_path):
+    async with following(tmp_path, {"bread.md": BREAD}) as garden:
+        shown = BREAD + "![](loaf.png)\n"
+        files = {"bread.md": shown + CONFLICT, "git.md": f"# Git\n\n```\n{CONFLICT}```\n"}
+        fields = "---\n<<<<<<< HEAD\ntags: a\n=======\ntags: b\n>>>>>>> phone\n---\n# Fields\n"
+        write(garden.folder, {**files, "loaf.png": PICTURE, "other.png": PICTURE * 2, "fields.md": fields})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Git", "other.png"}
+        assert await garden.versions("Bread") == 1
+        failed = {Path(file.path).name for file in (await garden.state()).failed}
+        assert failed == {"bread.md", "loaf.png", "fields.md"}
+        assert [alert.code for alert in await garden.one.daemon.transfer.folders.alerts()] == [
+            "folder-conflict"
+        ]
+        write(garden.folder, {"bread.md": shown})
+        await until_so("the picture", garden.shared, {"Bread", "Git", "other.png", "loaf.png"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("filler", [0, 1_100_000])
+async def test_a_change_of_equal_size_and_time_is_noticed(tmp_path, filler):
+    async with following(tmp_path, {"lock.bin": b"\x001234" + bytes(filler)}) as garden:
+        path = garden.folder / "lock.bin"
+        before = path.stat()
+        path.write_bytes(b"\x009876" + bytes(filler))
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+        await garden.rests()
+        path.chmod(0o600)
+        await garden.rests()
+        assert await garden.versions("lock.bin") == 2

@@ -1,0 +1,245 @@
+"""A followed git repository lives at random. No kept-back word reaches a friend without a yes, and every
+ordinary file arrives. `PKN_LIFE_SEEDS="7 8"` tries other lives.
+
+Each text has words of its own: `keptN` if it was written while ignored or private, else `openN`.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.summaries import ListFilter
+from pknd.formats.capture.syntax.conflicts import has_conflict_marks
+from tests.support.folders import write
+from tests.support.following import Garden
+from tests.support.inside import Inside
+from tests.support.machines import befriend, meet
+from tests.support.settling import settle
+
+SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
+RULES = ("journal/", "*.own.md", "attic/")
+MARK = "---\nprivate: true\n---\n"
+WORD = re.compile(r"(?:kept|open)\d+")
+STARTS, ROUNDS = 3, 10
+
+
+class Repository:
+    """The user's side, and a plain model of what may go out."""
+
+    def __init__(self, folder: Path, seed: int) -> None:
+        self.folder = folder
+        self.random = random.Random(seed)
+        self.count = 0
+        self.log: list[str] = []
+        self.allowed: set[str] = set()
+        self.doubtful: set[str] = set()
+        """Paths and words that have had to do with kept-back ones. They may wait too."""
+        write(folder, {"first.md": self.text("open")})
+        self.git("init", "-b", "main")
+        self.commit()
+        write(folder, {".gitignore": "\n".join(RULES) + "\n"})
+        self.commit()
+        write(folder, {name: self.text("kept") for name in ("journal/a.md", "attic/b.md", "c.own.md")})
+
+    def git(self, *words: str) -> str:
+        who = ["-c", "user.name=A", "-c", "user.email=a@example.org", "-c", "merge.renames=false"]
+        quiet = {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_SYSTEM": os.devnull}
+        done = subprocess.run(
+            ["git", *who, *words],
+            cwd=self.folder,
+            env=os.environ | quiet,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        return done.stdout
+
+    def name(self, pattern: str) -> str:
+        self.count += 1
+        return pattern.format(self.count)
+
+    def text(self, kind: str) -> str:
+        word = self.name(kind + "{}")
+        return f"{word} " + " ".join(f"w{self.random.randrange(10**6)}" for _ in range(9)) + "\n"
+
+    def files(self) -> dict[str, str]:
+        paths = sorted(path for path in self.folder.rglob("*.md") if path.name != "last.md")
+        return {path.relative_to(self.folder).as_posix(): path.read_text() for path in paths}
+
+    def ignored(self) -> set[str]:
+        return set(self.git("check-ignore", "--no-index", "--", *self.files(), "none").split())
+
+    def pick(self) -> Path:
+        return self.folder / self.random.choice(list(self.files()))
+
+    def new_path(self) -> Path:
+        pattern = self.random.choice(["n{}.md"] * 4 + ["sub/n{}.md", "journal/n{}.md", "n{}.own.md"])
+        path = self.folder / self.name(pattern)
+        path.parent.mkdir(exist_ok=True)
+        return path
+
+    def add(self) -> None:
+        path = self.new_path()
+        path.touch()
+        is_ignored = path.relative_to(self.folder).as_posix() in self.ignored()
+        path.write_text(self.text("kept" if is_ignored else "open"))
+
+    def add_private(self) -> None:
+        (self.folder / self.name("p{}.md")).write_text(MARK + self.text("kept"))
+
+    def edit(self) -> None:
+        path = self.pick()
+        text = path.read_text()
+        is_kept = path.relative_to(self.folder).as_posix() in self.ignored() or self.kept_words(text)
+        if self.random.random() < 0.5:
+            path.unlink()
+        path.write_text(text.removeprefix(MARK) + self.text("kept" if is_kept else "open"))
+
+    def rename(self) -> None:
+        self.pick().rename(self.new_path())
+
+    def rename_folder(self) -> None:
+        if (folder := self.pick().parent) != self.folder:
+            folder.rename(self.folder / self.name("folder{}"))
+
+    def archive(self) -> None:
+        path = self.pick()
+        path.rename(self.new_path())
+        path.write_text(self.text("open"))
+
+    def swap(self) -> None:
+        first, second = self.pick(), self.pick()
+        if first != second:
+            first.rename(spare := self.folder / "spare")
+            second.rename(first)
+            spare.rename(second)
+
+    def copy(self) -> None:
+        source, target = self.pick(), self.random.choice([self.new_path, self.new_path, self.pick])()
+        if source != target:
+            shutil.copy(source, target)
+
+    def edit_rules(self) -> None:
+        write(
+            self.folder, {".gitignore": "".join(f"{rule}\n" for rule in RULES if self.random.random() < 0.6)}
+        )
+
+    def commit(self) -> None:
+        self.git("add", "-A")
+        self.git("commit", "-m", self.name("commit {}"))
+
+    def checkout(self) -> None:
+        self.commit()
+        self.git("checkout", "-b", self.name("branch{}"), f"HEAD~{self.random.randint(1, 3)}")
+
+    def switch(self) -> None:
+        self.commit()
+        self.git("checkout", self.branch())
+
+    def merge(self) -> None:
+        self.commit()
+        self.git("merge", "--no-edit", self.branch())
+
+    def branch(self) -> str:
+        return self.random.choice(self.git("branch", "--format=%(refname:short)").split())
+
+    def stash(self) -> None:
+        self.git("stash", *(["pop"] if self.git("stash", "list") else [self.random.choice(["-u", "-a"])]))
+
+    def resolve(self) -> None:
+        for path in self.git("diff", "--name-only", "--diff-filter=U").split():
+            self.git("checkout", self.random.choice(["--ours", "--theirs"]), "--", path)
+            self.git("add", "--", path)
+
+    def act(self) -> None:
+        """Take a few steps. Writing comes last, since pkn cannot know a text that it has never seen."""
+        moves = [self.rename, self.rename_folder, self.archive, self.swap, self.copy, self.edit_rules]
+        moves += [self.checkout, self.switch, self.merge, self.stash]
+        steps = [self.resolve, *self.random.choices(moves, k=self.random.randint(1, 2))]
+        if self.random.random() < 0.4:
+            steps = [self.resolve, self.edit, self.edit, self.add, self.add_private]
+        for step in [*steps, self.add]:
+            if not self.files():
+                self.add()
+            # The user resolves a conflict before they go on.
+            if step == self.resolve or not self.git("diff", "--name-only", "--diff-filter=U"):
+                step()
+                words = {name: WORD.findall(text) for name, text in self.files().items()}
+                self.log.append(f"{step.__name__}: {words}")
+                self.note_doubts()
+
+    def kept_words(self, text: str) -> set[str]:
+        return {word for word in WORD.findall(text) if word.startswith("kept")} - self.allowed
+
+    def note_doubts(self) -> None:
+        ignored = self.ignored()
+        for name, text in self.files().items():
+            marks = {name, *WORD.findall(text)}
+            folder = name.rpartition("/")[0]
+            if name in ignored or "kept" in text or marks & self.doubtful or folder not in ("", "sub"):
+                self.doubtful |= marks
+
+
+async def received(friend: Inside) -> set[str]:
+    """Collect the words of all versions that a friend has got."""
+    await settle()
+    blocks = friend.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
+    return set(WORD.findall(b" ".join(block for (block,) in blocks).decode("latin-1")))
+
+
+async def check(repository: Repository, garden: Garden, friend: Inside) -> int:
+    """Compare the daemons with the model, and count the ordinary files."""
+    await garden.rests()
+    story = "\n".join(repository.log)
+    words = await received(friend)
+    assert not repository.kept_words(" ".join(words)), story
+    ignored, waiting, ordinary = repository.ignored(), await garden.kept(), 0
+    own = (await garden.one.daemon.library.items.listed(ListFilter(audience="private", limit=1000))).items
+    private = set(WORD.findall(" ".join(item.excerpt for item in own)))
+    for name, text in repository.files().items():
+        if name in ignored or has_conflict_marks(text):
+            continue
+        needed = set(WORD.findall(text)[:2])
+        if repository.doubtful.isdisjoint({name, *WORD.findall(text)}):
+            assert needed <= words, f"{name}\n{story}"
+            ordinary += 1
+        else:
+            assert name in waiting or needed <= words | private, f"{name} is lost\n{story}"
+    return ordinary
+
+
+@pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+@pytest.mark.parametrize(
+    "seed",
+    [pytest.param(seed, marks=pytest.mark.long if at else pytest.mark.slow) for at, seed in enumerate(SEEDS)],
+)
+async def test_a_life_of_a_followed_repository(tmp_path, seed):
+    repository = Repository(tmp_path / "notes", seed)
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    garden, ordinary = Garden(ann, repository.folder), 0
+    async with ben.running():
+        for start in range(STARTS):
+            async with ann.running():
+                await (meet if start else befriend)(ann, ben)
+                if not start:
+                    await garden.follow("public")
+                    repository.note_doubts()
+                for _ in range(ROUNDS):
+                    ordinary += await check(repository, garden, ben)
+                    if repository.random.random() < 0.15 and (waiting := sorted(await garden.kept())):
+                        name = repository.random.choice(waiting)
+                        repository.allowed.update(WORD.findall(repository.files()[name]))
+                        repository.log.append(f"yes: {name}")
+                        await garden.share(name)
+                    repository.act()
+                ordinary += await check(repository, garden, ben)
+            repository.log.append("restart")
+            repository.act()
+    assert ordinary

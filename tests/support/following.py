@@ -1,0 +1,93 @@
+"""A daemon that follows a folder, with a rest of a moment."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncIterator, Mapping
+from contextlib import aclosing, asynccontextmanager
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.control.work import ImportSummary
+from tests.support.folders import write
+from tests.support.inside import Inside, until_so
+from tests.support.settling import settle
+
+REST = 0.3
+
+
+class Garden:
+    """A daemon that follows a folder."""
+
+    def __init__(self, one: Inside, folder: Path) -> None:
+        self.one = one
+        self.folder = folder
+
+    async def follow(self, audience: str | None = None) -> ImportSummary:
+        wanted = FollowRequest(str(self.folder), audience, REST)
+        async with aclosing(self.one.daemon.transfer.folders.follow(wanted)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    return step
+        raise AssertionError
+
+    async def state(self) -> FollowedFolder:
+        [found] = (await self.one.daemon.transfer.folders.listed()).folders
+        return found
+
+    async def items(self) -> dict[str, ItemSummary]:
+        return {
+            one.title: one
+            for one in (await self.one.daemon.library.items.listed(ListFilter(limit=200))).items
+        }
+
+    async def versions(self, title: str) -> int:
+        return len((await self.one.daemon.library.items.history((await self.items())[title].item)).versions)
+
+    async def titles(self) -> list[str]:
+        return sorted(await self.items())
+
+    async def has(self, title: str) -> bool:
+        return title in await self.items()
+
+    async def becomes(self, *titles: str) -> None:
+        await until_so("the items", self.titles, sorted(titles))
+
+    async def shared(self) -> set[str]:
+        """Return the titles that other people get."""
+        items = (await self.items()).values()
+        return {
+            item.title for item in items if item.audience != "private" and not item.title.startswith("Last")
+        }
+
+    async def kept(self) -> set[str]:
+        return {
+            Path(file.path).relative_to(self.folder).as_posix() for file in (await self.state()).kept_back
+        }
+
+    async def share(self, name: str) -> None:
+        wanted = ShareKeptRequest(str(self.folder), (str(self.folder / name),))
+        async for _ in self.one.daemon.transfer.folders.share_kept(wanted):
+            pass
+
+    async def rests(self) -> None:
+        """Wait until a file that was written last has gone out, and with it all before it."""
+        write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
+        title = (self.folder / "last.md").read_text()[2:].strip()
+        await until_so("the last file", partial(self.has, title), True)
+        await settle()
+        assert (await self.state()).waiting == 0
+        (self.folder / "last.md").unlink()
+
+
+@asynccontextmanager
+async def following(
+    tmp_path: Path, files: Mapping[str, str | bytes], audience: str | None = None
+) -> AsyncIterator[Garden]:
+    ann = Inside("Ann", tmp_path)
+    garden = Garden(ann, write(tmp_path / "notes", files))
+    async with ann.running():
+        await garden.follow(audience)
+        yield garden
