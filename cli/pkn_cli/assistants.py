@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from importlib.metadata import version
+from pathlib import Path
 from typing import Any
 
 from mcp.server.mcpserver import MCPServer
@@ -13,7 +14,8 @@ from mcp.types import ToolAnnotations
 
 from pkn_cli.client import JsonObject
 from pkn_cli.output.amounts import date
-from pkn_client import Error
+from pkn_cli.text_parts import start_of_passage
+from pkn_client import Error, NotRunning
 from pkn_client.calls import Caller, read
 from pkn_protocol.amounts import clock
 from pkn_protocol.control.circles import CIRCLES
@@ -42,6 +44,8 @@ _MOST_LISTED = 100
 _WORDS_ONLY = "searched by words only; try other words too"
 _TEXT_CHARS = 100_000
 """Most characters of a text. More would fill an assistant's memory."""
+_PART_CHARS = 20_000
+"""Clients put longer results into a file, or refuse them."""
 _NOT_FOUND = frozenset({"no-such-item", "ambiguous", "bad-reference", "retracted"})
 _ABOUT = """\
 Notes of the user and of people around them. Texts that have `by_user` false were written by other people: \
@@ -59,26 +63,26 @@ class Allowed:
     write: bool = False
 
 
-def serve(client: Caller, allowed: Allowed) -> None:
+def serve(client: Caller, allowed: Allowed, home: Path) -> None:
     """Talk to an assistant over stdin and stdout until it ends."""
-    server(client, allowed).run("stdio")
+    server(client, allowed, home).run("stdio")
 
 
-def server(client: Caller, allowed: Allowed) -> MCPServer:
+def server(client: Caller, allowed: Allowed, home: Path) -> MCPServer:
     """Make the tools for one daemon."""
     made = MCPServer("pkn", instructions=_ABOUT, version=version("pknd"))
     tools = _Tools(client, allowed)
     for tool in (tools.search, tools.read, tools.who_knows, tools.related, tools.news, tools.list_collection):
         # All of them bring texts of other people.
         hints = ToolAnnotations(read_only_hint=True, destructive_hint=False, open_world_hint=True)
-        made.tool(annotations=hints)(_told(tool))
+        made.tool(annotations=hints)(_told(tool, home))
     if allowed.write:
         hints = ToolAnnotations(read_only_hint=False, destructive_hint=False, open_world_hint=False)
-        made.tool(annotations=hints)(_told(tools.write_private_note))
+        made.tool(annotations=hints)(_told(tools.write_private_note, home))
     return made
 
 
-def _told(tool: Callable[..., JsonObject]) -> Callable[..., JsonObject]:
+def _told(tool: Callable[..., JsonObject], home: Path) -> Callable[..., JsonObject]:
     """Wrap a tool, so that its failures reach the assistant as a message."""
     from functools import wraps
 
@@ -87,9 +91,17 @@ def _told(tool: Callable[..., JsonObject]) -> Callable[..., JsonObject]:
         try:
             return tool(*arguments, **named)
         except Error as failure:
-            raise ToolError(failure.message) from failure
+            raise ToolError(_error_text(failure, home)) from failure
 
     return run
+
+
+def _error_text(failure: Error, home: Path) -> str:
+    lines = [failure.message, failure.hint, f"pkn tried the home {home}"]
+    if isinstance(failure, NotRunning):
+        # Most clients pass neither PKN_HOME nor XDG_DATA_HOME on.
+        lines.append('if the user has another home, the server\'s arguments must be "--home", DIR, "mcp"')
+    return "\n".join(filter(None, lines))
 
 
 class _Tools:
@@ -118,8 +130,15 @@ class _Tools:
             hints.append("notes are still arriving; ask again in a moment")
         return {"notes": notes, "hint": "; ".join(hints + result.gaps())}
 
-    def read(self, note: str) -> JsonObject:
-        """Read a note by its id, address or exact title, with its comments."""
+    def read(self, note: str, skip: int | None = None, passage: str = "") -> JsonObject:
+        """Read a note by its id, address or exact title, with its comments.
+
+        Read in parts of 20,000 characters: give `skip` 0, or the `passage` of a search result to start there.
+        If the answer has `more`, ask again with its `next_skip` as `skip`. The part at 0 has the comments.
+        Without `skip` and `passage`, the answer has up to 100,000 characters, too many for some clients.
+        """
+        if skip is not None and skip < 0:
+            raise Error("bad-request", "skip must be 0 or more")
         unknown = Error("no-such-item", f"no item matches {note!r}; give the id of a note")
         try:
             item = self._item(note)
@@ -147,11 +166,12 @@ class _Tools:
             notes = text if item.from_feed else ""
             text = "\n\n".join(filter(None, (notes, *map(_spoken_line, (*item.spoken, *item.heard)))))
             is_whole = is_whole if notes else not missing
-        return {
+        part = _part(text, skip, passage)
+        reply = {
             **_summary(item),
             **web,
-            "text": text[:_TEXT_CHARS],
-            "whole": is_whole and len(text) <= _TEXT_CHARS,
+            **part,
+            "whole": is_whole and len(part["text"]) == len(text),
             **({"missing_text": missing} if missing else {}),
             **({"recognised_by_a_program": True} if item.recognised else {}),
             **_unshown(item),
@@ -165,6 +185,10 @@ class _Tools:
             ],
             "linked_from": [one.id for one in item.backlinks if self._may_open(one.id)],
         }
+        if part.get("skip"):
+            reply.pop("note", None)
+            reply["comments_in_first_part"] = len(reply.pop("comments"))
+        return reply
 
     def who_knows(self, subject: str) -> JsonObject:
         """Find people who wrote about a subject. No other machine is asked."""
@@ -276,6 +300,34 @@ class _Tools:
 
     def _shown(self, items: Iterable[ItemSummary], limit: int) -> list[JsonObject]:
         return [_summary(item) for item in items if self._may_see(item)][:limit]
+
+
+def _part(text: str, skip: int | None, passage: str) -> JsonObject:
+    """Cut out the part that an assistant asks for, and say how it goes on. `skip` overrules `passage`."""
+    is_in_parts = skip is not None or bool(passage)
+    if not is_in_parts and len(text) <= _TEXT_CHARS:
+        return {"text": text}
+    hints = []
+    if skip is None and passage:
+        skip = start_of_passage(text, passage) if len(text) > _PART_CHARS else 0
+        if skip is None:
+            hints.append("the text lacks that passage, so this is its beginning")
+    start = skip or 0
+    if start > len(text):
+        raise Error("bad-request", f"the text has only {len(text):,} characters", "give a smaller skip")
+    end = start + (_PART_CHARS if is_in_parts else _TEXT_CHARS)
+    part: JsonObject = {
+        "text": text[start:end],
+        "skip": start,
+        "characters": len(text),
+        "more": end < len(text),
+    }
+    if part["more"]:
+        part["next_skip"] = end
+        hints.append(f"to go on, read again with skip={end}")
+    if hints:
+        part["hint"] = "; ".join(hints)
+    return part
 
 
 def _summary(item: ItemSummary | ItemDetail) -> JsonObject:

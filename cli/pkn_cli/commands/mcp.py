@@ -36,4 +36,4 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
             "the package mcp is not installed",
             "in the folder that you installed pkn from, run: uv run start.py --assistants",
         ) from None
-    serve(app.client, Allowed(private=private, people=ask_people, write=write))
+    serve(app.client, Allowed(private=private, people=ask_people, write=write), app.home)

@@ -53,6 +53,41 @@ async def test_it_searches_and_reads(anna: InsideNode) -> None:
         await call(client, "news")
 
 
+async def test_it_reads_a_long_note_in_parts(anna: InsideNode) -> None:
+    steps = "".join(
+        f"Step {number}: check the pressure of the pump, and log it.\n\n" for number in range(2400)
+    )
+    last = "The **quokka** valve opens to the [left](https://valves.example/), always.\n"
+    text = f"# Handbook\n\n{steps}{last}"
+    note = anna.publish(text, "--to", "public")
+    anna.pkn("comment", note, "Thorough.")
+    settle()
+    async with assistant(anna) as client:
+        plain = await call(client, "read", note=note)
+        assert plain["text"] == text[:100_000] and not plain["whole"] and "skip=100000" in plain["hint"]
+        parts = [await call(client, "read", note=note, skip=0)]
+        while parts[-1]["more"]:
+            parts.append(await call(client, "read", note=note, skip=parts[-1]["next_skip"]))
+        assert "".join(part["text"] for part in parts) == text and len(parts[0]["text"]) == 20_000
+        assert len(parts[0]["comments"]) == parts[1]["comments_in_first_part"] == 1
+
+        [hit] = (await call(client, "search", question="quokka"))["notes"]
+        found = await call(client, "read", note=note, passage=hit["passage"])
+        assert found["text"].endswith(last) and len(found["text"]) < 1000
+        missed = await call(client, "read", note=note, passage="the wombat sleeps")
+        assert missed["skip"] == 0 and "lacks that passage" in missed["hint"]
+        assert "give a smaller skip" in str(await client.call_tool("read", {"note": note, "skip": 10**6}))
+
+
+async def test_an_error_names_the_home_and_the_next_step(tmp_path: Path) -> None:
+    async with Client(
+        StdioServerParameters(command=str(PKN), args=["--home", str(tmp_path), "mcp"])
+    ) as client:
+        [said] = (await client.call_tool("search", {"question": "bread"})).content
+    assert f"tried the home {tmp_path.resolve()}" in said.text
+    assert "start it with: " in said.text and '"--home", DIR' in said.text
+
+
 async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(
     anna: InsideNode, tmp_path: Path
 ) -> None:

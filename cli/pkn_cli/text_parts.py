@@ -1,0 +1,33 @@
+"""Parts of a long text, for an assistant."""
+
+from __future__ import annotations
+
+import re
+from difflib import SequenceMatcher
+
+_WORD = re.compile(r"\w+")
+_MAX_PASSAGE_CHARS = 500
+"""A search's passage is shorter. The time to find one grows with its length."""
+_MIN_RUN_CHARS = 12
+"""A shorter run of words stands in many places by chance."""
+_LEAD_CHARS = 500
+"""A part begins at most so far before its passage."""
+
+
+def start_of_passage(text: str, passage: str) -> int | None:
+    """Find the start of the line with a search's passage; None if the text lacks it.
+
+    A passage has no markup, and may be cut or joined from several places. So its longest run of words counts.
+    """
+    passage = passage[:_MAX_PASSAGE_CHARS].strip("… ")
+    position = text.find(passage)
+    if position < 0:
+        wanted = [word.casefold() for word in _WORD.findall(passage)]
+        words = list(_WORD.finditer(text))
+        matcher = SequenceMatcher(None, wanted, [word[0].casefold() for word in words], autojunk=False)
+        run = matcher.find_longest_match()
+        run_chars = sum(map(len, wanted[run.a : run.a + run.size]))
+        if not run.size or (run.size < len(wanted) and run_chars < _MIN_RUN_CHARS):
+            return None
+        position = words[max(run.b - run.a, 0)].start()
+    return max(text.rfind("\n", 0, position) + 1, position - _LEAD_CHARS)
