@@ -38,7 +38,8 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     found = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
     others = [ip for ip in found if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
     usable = others or found
-    ipv4 = sorted((ip for ip in usable if ip.version == 4), key=lambda ip: ip in _OFTEN_VIRTUAL)
+    ipv4 = [ip for ip in usable if ip.version == 4]
+    ipv4.sort(key=lambda ip: (ip in _OFTEN_VIRTUAL, ip.is_link_local))
     ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
     return tuple(Address(str(ip), port) for ip in (*ipv4[:_MOST_IPV4], *ipv6[:_MOST_IPV6]))
 

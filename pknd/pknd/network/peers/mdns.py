@@ -53,7 +53,8 @@ OWN_SECONDS = 5.0
 """An announcement that has not come back after so long does not: it is sent three times within a second."""
 _STOP_SECONDS = 1.0
 _EVERYWHERE = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
-_STAND_INS = ("169.254.", "192.0.0.")
+_LINK_LOCAL = "169.254."
+_STAND_INS = (_LINK_LOCAL, "192.0.0.")
 """A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
 _GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
 _PTR, _IN, _PTR_SECONDS = 12, 1, 4500
@@ -61,6 +62,8 @@ _MOST_UNANSWERED = 2
 """An instance has left once it ignores so many questions (RFC 6762, 10.5)."""
 _OWN_NAMES = 16
 """Earlier instances of this run, which a router's cache may repeat."""
+
+Subnet = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 
 @value_class
@@ -106,7 +109,7 @@ class LocalDiscovery(RecordUpdateListener):
         self._is_offline = False
         self._was_denied = False
         self._port = 0
-        self._subnets: list[ipaddress.IPv4Interface] = []
+        self._subnets: list[Subnet] = []
         self._own_names: deque[str] = deque(maxlen=_OWN_NAMES)
         self._askers: list[Zeroconf] = []
         self._unanswered: dict[str, int] = {}
@@ -162,7 +165,9 @@ class LocalDiscovery(RecordUpdateListener):
 
         This daemon answers too, by multicast. So a peer that alone can dial hears that the user waits.
         """
-        question = DNSOutgoing(0)
+        # zeroconf drops a packet that equals a recent one, even of another sender. So each question gets
+        # an id, which its unicast reply repeats (RFC 6762, 6.7).
+        question = DNSOutgoing(0, multicast=False, id_=int.from_bytes(self._random_bytes(2)))
         question.add_question(DNSQuestion(SERVICE, _PTR, _IN))
         self._unanswered = {
             name: self._unanswered.get(name, 0) + 1 for name in self._known if name not in settled
@@ -178,7 +183,7 @@ class LocalDiscovery(RecordUpdateListener):
     async def read_interfaces(self, host: str | None) -> list[str]:
         """Return the addresses that `host` stands for, and note them for the alerts. It sends nothing."""
         everywhere = host in _EVERYWHERE
-        addresses = await asyncio.to_thread(interface_addresses) if everywhere or host is None else [host]
+        addresses = await asyncio.to_thread(discovery_addresses) if everywhere or host is None else [host]
         self._loopback = all(map(is_loopback, addresses))
         self._is_offline = everywhere and self._loopback
         self._outer = [address for address in addresses if ":" not in address and not is_loopback(address)]
@@ -297,16 +302,21 @@ class LocalDiscovery(RecordUpdateListener):
             self._found(found)
 
 
-def interface_addresses() -> list[str]:
+def interface_addresses(*, both_families: bool = False) -> list[str]:
     """List where others may reach this machine: by IPv4, and by IPv6 on adapters without IPv4."""
-    found = []
+    adapters = []
     for adapter in ifaddr.get_adapters():
         # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
         own = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and _is_own(ip.ip)]
-        if all(address.startswith(_STAND_INS) for address in own):
+        if both_families or all(address.startswith(_STAND_INS) for address in own):
             own += list(filter(_is_own, _addresses_6(adapter)))[:1]
-        found += own
-    return reachable(sorted(found, key=is_ipv6))
+        adapters.append(own)
+    return reachable(*adapters)
+
+
+def discovery_addresses() -> list[str]:
+    """List the addresses for mDNS. An adapter with both families uses both (RFC 6762, 20)."""
+    return interface_addresses(both_families=True)
 
 
 def has_network() -> bool:
@@ -314,14 +324,20 @@ def has_network() -> bool:
     return not all(map(is_loopback, interface_addresses()))
 
 
-def reachable(addresses: Sequence[str]) -> list[str]:
-    """The addresses to tell others: link-local ones where a network has given no other (two machines on one
-    cable), loopback where there is nothing else."""
-    link_local = [address for address in addresses if address.startswith("169.254.")]
-    loopback = [address for address in addresses if address.startswith("127.")]
-    given = [address for address in addresses if address not in link_local and address not in loopback]
-    # Two machines on one cable must still meet beside a tunnel that has IPv6 alone.
-    return (given + link_local if all(map(is_ipv6, given)) else given) or loopback
+def reachable(*adapters: Sequence[str]) -> list[str]:
+    """Choose the addresses to tell others from those of each adapter; loopback if there is nothing else.
+
+    A link-local address counts unless its own adapter has another of IPv4 (RFC 3927, 1.9 and 3). So neither
+    Wi-Fi nor the bridge of containers hides a direct cable.
+    """
+    chosen = []
+    loopback = []
+    for addresses in adapters:
+        loopback += [address for address in addresses if address.startswith("127.")]
+        outer = [address for address in addresses if not address.startswith("127.")]
+        assigned = [address for address in outer if not address.startswith(_LINK_LOCAL)]
+        chosen += outer if all(map(is_ipv6, assigned)) else assigned
+    return sorted(chosen, key=lambda address: (address.startswith(_LINK_LOCAL), is_ipv6(address))) or loopback
 
 
 def interface_addresses_6() -> list[str]:
@@ -330,9 +346,15 @@ def interface_addresses_6() -> list[str]:
     return [one for adapter in ifaddr.get_adapters() for one in _addresses_6(adapter)][:_MOST_ANNOUNCED_6]
 
 
-def _own_subnets() -> list[ipaddress.IPv4Interface]:
-    ips = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
-    return [ipaddress.IPv4Interface((ip.ip, ip.network_prefix)) for ip in ips if isinstance(ip.ip, str)]
+def _own_subnets() -> list[Subnet]:
+    subnets: list[Subnet] = []
+    for adapter in ifaddr.get_adapters():
+        for ip in adapter.ips:
+            if isinstance(ip.ip, str):
+                subnets.append(ipaddress.IPv4Interface((ip.ip, ip.network_prefix)))
+            elif ip.ip[0] in _addresses_6(adapter):
+                subnets.append(ipaddress.IPv6Interface((ip.ip[0], ip.network_prefix)))
+    return subnets
 
 
 def _addresses_6(adapter: ifaddr.Adapter) -> list[str]:
@@ -341,7 +363,7 @@ def _addresses_6(adapter: ifaddr.Adapter) -> list[str]:
 
 
 def read_announcement(
-    name: str, info: ServiceInfo, *, loopback: bool, subnets: Sequence[ipaddress.IPv4Interface] = ()
+    name: str, info: ServiceInfo, *, loopback: bool, subnets: Sequence[Subnet] = ()
 ) -> FoundInstance | None:
     """What an instance says of itself; None where that is no pkn of a known kind, or no address that can be
     dialled from here. `loopback`: this daemon listens on loopback alone."""
@@ -359,9 +381,13 @@ def read_announcement(
     # Containers' bridges lie in other subnets, or have the same address on both machines.
     foreign = [a for a in usable if all(a != str(own.ip) for own in subnets)]
     usable = usable if all(map(is_ipv6, foreign)) else foreign
-    usable.sort(
-        key=lambda a: (not any(ipaddress.ip_address(a) in own.network for own in subnets), is_ipv6(a), a)
-    )
+
+    def rank(address: str) -> tuple[bool, bool, bool, str]:
+        is_near = any(ipaddress.ip_address(address) in own.network for own in subnets)
+        # All links share the link-local subnet, so such an address may lie on another cable.
+        return not is_near, address.startswith(_LINK_LOCAL), is_ipv6(address), address
+
+    usable.sort(key=rank)
     return FoundInstance(name, tuple(usable[:_MOST_ADDRESSES]), info.port, blinded) if usable else None
 
 

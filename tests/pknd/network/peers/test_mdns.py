@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import socket
 import sys
 from collections.abc import AsyncIterator, Callable
 from ipaddress import IPv4Interface
@@ -255,3 +256,31 @@ def test_a_machine_tells_the_addresses_at_which_others_reach_it(
     addresses: list[str], told: list[str]
 ) -> None:
     assert reachable(addresses) == told
+
+
+def test_another_adapter_hides_no_direct_cable() -> None:
+    assert reachable([LOOPBACK], ["169.254.3.5"], ["172.17.0.1"]) == ["172.17.0.1", "169.254.3.5"]
+
+
+async def test_questions_at_the_same_moment_differ(make: Callable[[], Seen]) -> None:
+    """A responder drops a packet that equals a recent one, so the second asker would get no reply."""
+    ada, bruno = make(), make()
+    with socket.socket(type=socket.SOCK_DGRAM) as tap:
+        tap.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if hasattr(socket, "SO_REUSEPORT"):
+            tap.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        tap.bind(("", 5353))
+        group = socket.inet_aton("224.0.0.251") + socket.inet_aton(LOOPBACK)
+        tap.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group)
+        tap.setblocking(False)
+        for seen in (ada, bruno):
+            await seen.discovery.start(LOOPBACK, 1234, announces=False)
+            seen.discovery.ask()
+        questions = []
+        async with asyncio.timeout(PATIENCE_SECONDS):
+            while len(questions) < 4:
+                packet, (_, port) = await asyncio.get_running_loop().sock_recvfrom(tap, 9000)
+                if port != 5353 and b"_pkn" in packet:
+                    questions.append(packet)
+    # Two random ids may be equal by chance.
+    assert len(set(questions)) >= 3
