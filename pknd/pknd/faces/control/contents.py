@@ -66,6 +66,8 @@ async def send_content(
     sent = 0
     async with aclosing(content.chunks) as chunks:
         chunk = await anext(chunks, None)
+        if request.method == "HEAD":
+            return response
         await response.prepare(request)
         try:
             while chunk is not None and sent + len(chunk) <= size:

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.values import value_class
+from pknd.formats.xml_text import xml_text
 
 _SPACE = "http://www.w3.org/2005/Atom"
 _LANG = "{http://www.w3.org/XML/1998/namespace}lang"
-# XML 1.0, 2.2: other characters stand in no document.
-_NOT_IN_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 _LATEST_MS = 253_402_300_799_000
 
 
@@ -82,11 +80,11 @@ def _entry(entry: Element, one: AtomEntry) -> None:
     if one.uri:
         _add(author, "uri", one.uri)
     for tag in one.tags:
-        SubElement(entry, "category", term=_clean(tag))
+        SubElement(entry, "category", term=xml_text(tag))
     _links(entry, [("alternate", one.url)])
     for media in one.media:
         about = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
-        SubElement(entry, "link", {**about, "href": _clean(media.url)})
+        SubElement(entry, "link", {**about, "href": xml_text(media.url)})
     # Whoever has neither a web page nor a text to lead to must have a text (4.1.2), even an empty one.
     if one.summary:
         _add(entry, "summary", one.summary)
@@ -96,15 +94,11 @@ def _entry(entry: Element, one: AtomEntry) -> None:
 def _links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:
     for rel, address in links:
         if address:
-            SubElement(parent, "link", rel=rel, href=_clean(address))
+            SubElement(parent, "link", rel=rel, href=xml_text(address))
 
 
 def _add(parent: Element, name: str, text: str, **attributes: str) -> None:
-    SubElement(parent, name, attributes).text = _clean(text)
-
-
-def _clean(text: str) -> str:
-    return _NOT_IN_XML.sub("\ufffd", text)
+    SubElement(parent, name, attributes).text = xml_text(text)
 
 
 def timestamp(time: int) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from xml.sax.saxutils import quoteattr
 
+from pknd.formats.xml_text import xml_text
 from pknd.storage.store.sources.feeds import StoredFeed
 
 
@@ -32,4 +33,4 @@ def opml_of(feeds: Iterable[StoredFeed]) -> str:
 
 def _quoted(text: str) -> str:
     """Quote a value without the control characters that XML cannot have."""
-    return quoteattr("".join(char for char in text if char.isprintable() or char == " "))
+    return quoteattr(xml_text(text, ""))

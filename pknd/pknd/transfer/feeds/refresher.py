@@ -36,7 +36,7 @@ from pknd.storage.store.sources.feeds import (
 )
 from pknd.transfer.feeds.entries import Plan, needs_renewal, plan_entries, remember
 from pknd.transfer.feeds.keeping import keep_wanted
-from pknd.transfer.feeds.schedule import HOUR_MS, after_failure, after_success, is_due
+from pknd.transfer.feeds.schedule import HOUR_MS, after_failure, after_success, host_pause, is_due
 
 LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
 """A daily podcast lists thousands of episodes."""
@@ -157,7 +157,13 @@ class Refresher:
     async def _first_look(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         web_address(url)
         async with self._hosts[_host(url)]:
-            return await self._fetched(StoredFeed(0, url), found_in)
+            try:
+                return await self._fetched(StoredFeed(0, url), found_in)
+            except FetchError as error:
+                if pause := host_pause(usual=self.every, status=error.status, retry_after=error.retry_after):
+                    until = self._env.now() + pause
+                    await self._env.store.write(lambda db: _pause_host(db, _host(url), until))
+                raise
 
     async def take(self, feed: StoredFeed, facts: FeedFacts) -> Plan:
         """Write the entries of a feed that are new or have changed."""
@@ -226,9 +232,9 @@ class Refresher:
         after = after_failure(
             feed, problem, now=self._env.now(), every=self.every, status=status, retry_after=retry_after
         )
-        return Looked(
-            after, problem=problem, paused_until=self._env.now() + retry_after * 1000 if retry_after else 0
-        )
+        usual = min(feed.every or self.every, self.every)
+        pause = host_pause(usual=usual, status=status, retry_after=retry_after)
+        return Looked(after, problem=problem, paused_until=self._env.now() + pause if pause else 0)
 
     async def _after_move(
         self, feed: StoredFeed, answer: Answer, facts: FeedFacts
@@ -283,9 +289,14 @@ class Refresher:
 def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
     put_feed(db, looked.feed)
     forget_lost_enclosures(db)
-    for other in all_feeds(db) if looked.paused_until else ():
-        if _host(other.url) == _host(looked.feed.url) and other.not_before < looked.paused_until:
-            put_feed(db, replace(other, not_before=looked.paused_until))
+    if looked.paused_until:
+        _pause_host(db, _host(looked.feed.url), looked.paused_until)
+
+
+def _pause_host(db: sqlite3.Connection, host: str, until: int) -> None:
+    for feed in all_feeds(db):
+        if _host(feed.url) == host and feed.not_before < until:
+            put_feed(db, replace(feed, not_before=until))
 
 
 def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:

@@ -36,7 +36,9 @@ def after_failure(
     else:
         least = HOUR_MS
         wait = min(max(usual, HOUR_MS) * 2 ** min(failures - MANY_FAILURES, 5), max(usual, _MOST_WAIT_MS))
-    least = max(least, (retry_after or 0) * 1000)
+    if status == HTTPStatus.TOO_MANY_REQUESTS:
+        wait = max(wait, min(usual * 2 ** min(failures - 1, 5), max(usual, _MOST_WAIT_MS)))
+    least = max(least, host_pause(usual=min(usual, every), status=status, retry_after=retry_after))
     return replace(
         feed,
         looked=now,
@@ -45,6 +47,12 @@ def after_failure(
         failures=failures,
         problem=problem,
     )
+
+
+def host_pause(*, usual: int, status: int | None, retry_after: int | None) -> int:
+    """Return the ms for which no feed of a host is requested. A 429 may lack Retry-After (RFC 6585, 4)."""
+    asked = (retry_after or 0) * 1000
+    return max(asked, usual) if status == HTTPStatus.TOO_MANY_REQUESTS else asked
 
 
 def is_due(feed: StoredFeed, now: int) -> bool:

@@ -312,7 +312,7 @@ class FeedService:
             unread=unread,
             added=feed.added,
             looked=feed.looked,
-            next=feed.due,
+            next=None if feed.due is None else max(feed.due, feed.not_before),
             failures=feed.failures,
             problem=feed.problem,
         )

@@ -118,6 +118,13 @@ async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path)
         [[enclosure]] = [one.enclosures for one in found.entries if one.enclosures]
         async with reader.get(enclosure.url, headers={"Range": "bytes=0-3"}) as answer:
             assert (answer.status, await answer.read()) == (206, b"RIFF")
+        # Each GET reuses the connection, and would meet a body that followed the HEAD.
+        for address in (served.address, enclosure.url):
+            async with reader.head(address) as head:
+                assert head.status == 200
+            async with reader.get(address) as answer:
+                assert head.content_type == answer.content_type
+                assert head.content_length == len(await answer.read())
 
         base = served.address.removesuffix("feed.xml")
         for address, headers, status in (

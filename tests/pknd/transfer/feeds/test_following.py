@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from lxml import etree
 
 import pkn_client
 from pkn_protocol.control.errors import ErrorCode
@@ -24,6 +25,8 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.sources.feeds import StoredFeed
+from pknd.transfer.feeds.opml import opml_of
 from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -313,3 +316,32 @@ async def test_quiet_moved_and_busy_feeds(tmp_path: Path, site: Site) -> None:
         site.requests.clear()
         await refreshed(daemon)
         assert len(site.requests) == 1
+
+
+@pytest.mark.parametrize("is_while_adding", [False, True])
+async def test_too_many_requests_pause_the_whole_host(
+    tmp_path: Path, site: Site, is_while_adding: bool
+) -> None:
+    ann = Inside("Ann", tmp_path)
+    async with ann.running() as daemon:
+        feeds = daemon.transfer.feeds
+        for path in ("/a", "/b"):
+            site.answers[path] = served(title=path)
+            await feeds.add(AddFeedRequest(site.url(path), every=300_000 if path == "/b" else None))
+        for path in ("/a", "/b", "/c"):
+            site.answers[path] = told(b"", status="429 Too Many Requests")
+        site.requests.clear()
+        if is_while_adding:
+            with pytest.raises(DomainError, match="429"):
+                await feeds.add(AddFeedRequest(site.url("/c")))
+        for _ in range(2):
+            await refreshed(daemon)
+        assert len(site.requests) == 1
+        assert all(feed.next > ann.now() + 3_500_000 for feed in (await feeds.feeds()).feeds)
+
+
+def test_opml_keeps_every_character_that_xml_allows() -> None:
+    title = "Le\u00a0Monde\u3000\u0645\u06cc\u200c\u0631 \U0001f469\u200d\U0001f52c"
+    title += "\t\n\x85\ue000\U0001faff <&'\""
+    text = opml_of([StoredFeed(1, "http://a/f", title=f"\x00{title}\x0b\ud800\uffff")])
+    assert etree.fromstring(text.encode()).find("body/outline").get("title") == title

@@ -12,9 +12,10 @@ _MOST_SECRET_CHARS = 100
 
 
 def routes() -> list[web.RouteDef]:
+    # Podcast players ask by HEAD first.
+    handlers = {"/feeds/{secret}/feed.xml": _feed, "/feeds/{secret}/{item}/{name}": _content}
     return [
-        web.get("/feeds/{secret}/feed.xml", _feed),
-        web.get("/feeds/{secret}/{item}/{name}", _content),
+        web.route(method, path, handler) for path, handler in handlers.items() for method in ("GET", "HEAD")
     ]
 
 
