@@ -277,7 +277,7 @@ def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Pat
         shown = " ".join(node.run("query", DAYS_OFF, "--explain").stdout.split())
         assert "found by meaning" in shown and "words 0 + meaning" in shown
         for private in (False, True):
-            tools = server(node.control, Allowed(private=private))
+            tools = server(node.control, Allowed(private=private), node.home)
             for tool, name in (("search", "question"), ("who_knows", "subject")):
                 assert ("Vacation" in str(asyncio.run(tools.call_tool(tool, {name: DAYS_OFF})))) == private
         [(vector,)] = node.asked_of_disk("SELECT vectors FROM embedding ORDER BY doc LIMIT 1")
@@ -368,6 +368,19 @@ def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: A
     assert download.received
     # Only a proxy is sent whole addresses.
     assert all(path.startswith("http://") and "hf_mine" not in head for path, head in hub.asked)
+
+
+@pytest.mark.slow
+def test_socks_stops_a_download_only_without_an_http_proxy(hub: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ALL_PROXY", hub.address.replace("http://", "socks5://ada:hunter2@"))
+    with pytest.raises(ModelError, match=r"all_proxy .* cannot use SOCKS; give the setting proxy") as failure:
+        Download("system").folder_of(PUBLISHED["english"])
+    assert not hub.asked and "hunter2" not in str(failure.value)
+
+    monkeypatch.setenv("https_proxy", hub.address)
+    with pytest.raises(ModelError, match="not the file that its makers published"):
+        Download("system").folder_of(PUBLISHED["english"])
+    assert all(path.startswith("http://") for path, _ in hub.asked)
 
 
 @pytest.mark.long

@@ -202,7 +202,14 @@ class HttpClient:
             request = session.get(url, headers=headers, proxy=proxy, allow_redirects=False)
             return await stack.enter_async_context(request)
 
-        if (proxy := await asyncio.to_thread(proxy_for, url, self._proxy())) is None:
+        try:
+            proxy = await asyncio.to_thread(proxy_for, url, self._proxy())
+        except FetchError:
+            # Private servers are tried directly in any case, so an unusable proxy stops only others.
+            if await self._place_behind_proxy(url.raw_host or "") is Place.INTERNET:
+                raise
+            proxy = None
+        if proxy is None:
             return await send(None)
         place = await self._place_behind_proxy(url.raw_host or "")
         if place is not Place.INTERNET:

@@ -16,20 +16,42 @@ def proxy_for(url: URL, setting: str) -> URL | None:
     Raises:
         FetchError: the system names a proxy that is no HTTP proxy.
     """
-    if setting == "off" or proxy_bypass(url.host_port_subcomponent or ""):
+    if setting == "off" or is_excepted(url):
         return None
-    if setting != "system":
-        return URL(setting)
-    if not (named := getproxies().get(url.scheme)):
+    return system_proxy(url.scheme) if setting == "system" else URL(setting)
+
+
+def is_excepted(url: URL) -> bool:
+    """Tell whether `no_proxy` or the system's settings except an address; blocking."""
+    return bool(proxy_bypass(url.host_port_subcomponent or ""))
+
+
+def system_proxy(scheme: str) -> URL | None:
+    """Return the system's proxy for a scheme. An HTTP proxy stands in for one that pkn cannot use.
+
+    Raises:
+        FetchError: the system names a proxy for this scheme, and none of its proxies is an HTTP proxy.
+    """
+    named = getproxies()
+    kind = scheme if named.get(scheme) else "all"
+    if not named.get(kind):
         return None
+    for candidate in (kind, "all", "https", "http"):
+        if proxy := _http_proxy(named.get(candidate, "")):
+            return proxy
+    problem = f"{kind}_proxy does not name an HTTP proxy"
+    if named[kind].lower().startswith("socks"):
+        problem += ", and pkn cannot use SOCKS"
+    raise FetchError(
+        ErrorCode.UNREACHABLE,
+        problem,
+        "give the setting proxy an address like http://proxy.example:3128, or off",
+    )
+
+
+def _http_proxy(address: str) -> URL | None:
     try:
-        proxy = URL(named if "://" in named else f"http://{named}")
+        proxy = URL(address if "://" in address else f"http://{address}")
     except ValueError:
-        proxy = URL()
-    if proxy.scheme not in ("http", "https") or not proxy.host:
-        raise FetchError(
-            ErrorCode.UNREACHABLE,
-            f"{url.scheme}_proxy does not name an HTTP proxy",
-            "give the setting proxy an address like http://proxy.example:3128, or off",
-        )
-    return proxy
+        return None
+    return proxy if proxy.scheme in ("http", "https") and proxy.host else None

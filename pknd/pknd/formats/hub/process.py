@@ -7,15 +7,41 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from huggingface_hub import hf_hub_download
+from huggingface_hub import constants, hf_hub_download
 from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
 from tqdm import tqdm
+from yarl import URL
 
 from pknd.base.worker import Pipes
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.proxies import is_excepted, system_proxy
 from pknd.formats.hub.download import CONFIG, FAILED, PROGRESS, ModelError, Published, digest_of
 
 
-def _download(model: Published, pipes: Pipes) -> Path:
+def _choose_proxies() -> str | None:
+    """Leave only HTTP proxies in the environment. Return why nothing may be downloaded, if that is so.
+
+    The client refuses to start beside a SOCKS address, even one that it would not use.
+    """
+    endpoint = URL(constants.ENDPOINT)
+    chosen = {}
+    problem = None
+    for scheme in ("http", "https"):
+        try:
+            chosen[scheme] = system_proxy(scheme)
+        except FetchError as error:
+            if scheme == endpoint.scheme and not is_excepted(endpoint):
+                problem = f"the model cannot be downloaded, because {error.message}; {error.hint}"
+    for name in list(os.environ):
+        if name.lower() in ("http_proxy", "https_proxy", "all_proxy"):
+            del os.environ[name]
+    for scheme, proxy in chosen.items():
+        if proxy is not None:
+            os.environ[f"{scheme}_proxy"] = str(proxy)
+    return problem
+
+
+def _download(model: Published, pipes: Pipes, *, is_offline: bool) -> Path:
     """Return the model's folder. Files that are there and sound cause no request."""
 
     class Progress(tqdm):  # type: ignore[misc]
@@ -30,6 +56,7 @@ def _download(model: Published, pipes: Pipes) -> Path:
                     name,
                     revision=model.revision,
                     force_download=again,
+                    local_files_only=is_offline,
                     token=False,
                     tqdm_class=Progress,
                 )
@@ -64,12 +91,15 @@ def _reason(error: BaseException) -> str:
 
 
 def serve(pipes: Pipes) -> None:
+    proxy_problem = _choose_proxies()
+
     def answer(request: bytes) -> bytes:
         try:
-            return os.fsencode(_download(Published(**json.loads(request)), pipes))
+            model = Published(**json.loads(request))
+            return os.fsencode(_download(model, pipes, is_offline=proxy_problem is not None))
         # The client passes on the errors of the libraries below it.
         except Exception as error:
-            pipes.send(FAILED, _reason(error).encode())
+            pipes.send(FAILED, (proxy_problem or _reason(error)).encode())
             return b""
 
     pipes.serve(answer)

@@ -82,6 +82,21 @@ async def test_the_systems_proxy_is_used(proxy: Site, site: Site, monkeypatch: p
     assert len(proxy.requests) == 1
 
 
+async def test_no_fetch_goes_around_all_proxy(
+    proxy: Site, site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    address = f"127.0.0.1:{proxy.port}"
+    monkeypatch.setenv("all_proxy", f"socks5://{address}")
+    with pytest.raises(FetchError, match=r"all_proxy .* cannot use SOCKS"):
+        await office("system").fetch("http://news.example/")
+    assert (await office("system").fetch(site.url("/page", "wiki.corp"))).data == b"page"
+    assert not proxy.requests
+    for name in ("http_proxy", "https_proxy", "all_proxy"):
+        with monkeypatch.context() as patch:
+            patch.setenv(name, f"http://{address}")
+            assert (await office("system").fetch("http://news.example/")).data == b"news"
+
+
 async def test_https_goes_through_a_tunnel(proxy: Site, tls: ssl.SSLContext) -> None:
     async def tunnel(writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
