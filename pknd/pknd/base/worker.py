@@ -30,10 +30,24 @@ ONE_THREAD = dict.fromkeys(
     ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "OMP_THREAD_LIMIT", "VECLIB_MAXIMUM_THREADS"), "1"
 )
 """Environment that keeps a child's numeric libraries on one core."""
+_EXIT_SECONDS = 1.0
+"""Between the closing of a child's pipes and its exit status."""
 
 
 class WorkerFailed(Exception):
     """The child could not start, ended, took too long, or broke the rules."""
+
+
+class ProcessKilled(WorkerFailed):
+    """Another process ended the child, as the kernel does when memory runs out. Its input may be sound."""
+
+    def __init__(self) -> None:
+        super().__init__("the process was killed, perhaps for lack of memory")
+
+
+def is_kill(status: int | None) -> bool:
+    """Tell whether an exit status means SIGKILL or SIGTERM. A program that crashes ends by other signals."""
+    return status in (-9, -15)
 
 
 class Pipes:
@@ -146,9 +160,12 @@ class Worker:
                     child.kill_at(time.perf_counter() + self._idle_seconds)
                     return message[1]
                 except OSError as error:
+                    was_killed = self._child is not None and is_kill(self._child.exit_status())
                     self._end()
                     if time.perf_counter() >= deadline:
                         raise WorkerFailed("the process took too long") from error
+                    if was_killed and not (may_retry or self.closed):
+                        raise ProcessKilled from error
                     if not may_retry:
                         raise WorkerFailed(error.strerror or str(error)) from error
                 except BaseException:
@@ -216,6 +233,12 @@ class _Child:
     def kill_at(self, deadline: float) -> None:
         self._deadline = deadline
         self._changed.set()
+
+    def exit_status(self) -> int | None:
+        try:
+            return self.process.wait(_EXIT_SECONDS)
+        except subprocess.TimeoutExpired:
+            return None
 
     def _watch(self) -> None:
         while (left := self._deadline - time.perf_counter()) > 0:

@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from pkn_protocol.caches import forget_words
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.worker import ProcessKilled, Worker, WorkerFailed
 from tests.support.harness import wait_for
 
 CHILD = """
@@ -108,3 +108,13 @@ def test_an_erasure_empties_the_caches_of_a_child(tmp_path: Path) -> None:
         forget_words()
         wait_for("the child to forget", lambda: worker.ask(b"other") == b"other")
         assert worker.pid == pid
+
+
+@pytest.mark.needs("posix")
+def test_a_foreign_kill_is_told_from_a_crash(make: Make) -> None:
+    worker = make()
+    with pytest.raises(ProcessKilled):
+        worker.ask(b"hang", lambda *_: os.kill(worker.pid, signal.SIGKILL))
+    with pytest.raises(WorkerFailed) as failure:
+        worker.ask(b"die")
+    assert not isinstance(failure.value, ProcessKilled)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
-from pknd.base.worker import Pipes, Worker, WorkerFailed
+from pknd.base.worker import Pipes, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.media.facts import SIDES, Facts, unpacked
 from pknd.formats.media.process import BYTES, FAILED, MOST_READ_BYTES, PART, READ, SECONDS
 from pknd.formats.missing_text import Problem
@@ -25,6 +25,7 @@ _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
 _MOST_FAILURES = 5
 """Lines in the log for one file."""
+_MAX_TRIES = 2
 _MOST_PAGES = 100_000
 _KINDS = ("image/", "audio/", "video/")
 _OTHERS = frozenset({PDF, "application/ogg"})
@@ -46,9 +47,11 @@ class MediaReader:
     """One process for many files, begun when the first one comes, and again when it has died.
 
     It is ended when nothing was asked for half a minute. Several threads may ask; they wait for each other.
+    A request whose process is killed is tried once more, or with `raises_kills` raises ProcessKilled.
     """
 
-    def __init__(self, formats: str = "media") -> None:
+    def __init__(self, formats: str = "media", *, raises_kills: bool = False) -> None:
+        self._raises_kills = raises_kills
         self._worker = Worker(
             "pknd.formats.media.process",
             formats,
@@ -119,11 +122,16 @@ class MediaReader:
                 raise WorkerFailed("the process asked for too much")
             pipes.send(BYTES, read(at, count))
 
-        try:
-            return self._worker.ask(json.dumps(request).encode(), on_message)
-        except WorkerFailed as error:
-            log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
-            return None
+        for _ in range(_MAX_TRIES):
+            try:
+                return self._worker.ask(json.dumps(request).encode(), on_message)
+            except WorkerFailed as error:
+                log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
+                if not isinstance(error, ProcessKilled):
+                    break
+                if self._raises_kills:
+                    raise
+        return None
 
 
 def _facts(answer: bytes | None) -> Facts | None:

@@ -11,7 +11,7 @@ from typing import IO, cast
 
 from pkn_system import system
 from pknd.base.programs import find_program
-from pknd.base.worker import ONE_THREAD
+from pknd.base.worker import ONE_THREAD, ProcessKilled, is_kill
 
 NICENESS = 10
 """A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
@@ -19,6 +19,8 @@ _MEMORY_BYTES = 2 * 1024**3
 """Address space. The libraries of ffmpeg alone take a third of it."""
 _SECONDS = 600.0
 """For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
+_FFMPEG_SIGNALLED = 255
+"""ffmpeg catches SIGTERM, and then ends with this status."""
 UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
 LANGUAGE = "language"
 _INSTALLERS = {
@@ -72,7 +74,7 @@ class Output:
         self._feeder.start()
 
     def read(self, count: int) -> bytes:
-        """Read so many bytes, or fewer at the end. Raises FileFailed, or what the input has raised."""
+        """Read so many bytes, or fewer at the end. Raises FileFailed, ProcessKilled or the input's error."""
         timer = threading.Timer(_SECONDS, self._process.kill)
         timer.start()
         try:
@@ -83,8 +85,12 @@ class Output:
             timer.cancel()
         if self._failure is not None:
             raise self._failure
+        if status and is_late:
+            raise FileFailed("it takes too long")
+        if is_kill(status) or status == _FFMPEG_SIGNALLED:
+            raise ProcessKilled
         if status:
-            raise FileFailed("it takes too long") if is_late else UnknownFormat()
+            raise UnknownFormat
         return data
 
     def close(self) -> None:

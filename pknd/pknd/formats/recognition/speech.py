@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_protocol.amounts import clock
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
-from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
+from pknd.base.worker import ONE_THREAD, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
 from pknd.formats.media.reader import Read
 from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
@@ -97,6 +97,8 @@ class Whisper:
         try:
             reply = self.worker.ask(samples, raise_failure)
         except WorkerFailed as error:
+            if self._has_worked and isinstance(error, ProcessKilled):
+                raise
             # A model that has worked before must not hold up the other files.
             failure = FileFailed if self._has_worked else ModelError
             raise failure(f"the model's process failed ({error})") from error

@@ -30,7 +30,8 @@ class Engines:
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
         self._store, self._config = store, config
         self._thread = background_threads(1, "pkn-recognise")
-        self._runner, self._reader = Runner(), MediaReader()
+        self._runner = Runner()
+        self._reader = MediaReader(raises_kills=True)
         self._tesseract: Tesseract | None = None
         self._whisper: Whisper | None = None
         self.download: Download | None = None

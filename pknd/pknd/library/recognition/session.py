@@ -20,6 +20,7 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SCAN, SPEECH, Recognised, kind_of
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.worker import ProcessKilled
 from pknd.formats.capture.files.media_types import HEAD_BYTES, PLAIN_BYTES, media_type
 from pknd.formats.hub.download import ModelError
 from pknd.formats.missing_text import GAPS
@@ -57,6 +58,9 @@ _LOOK_AGAIN_SECONDS = 60.0
 """Pause before a further look for a missing program or content."""
 _FILE_PAUSE_SECONDS, _MODEL_PAUSE_SECONDS = 3600.0, 24 * 3600.0
 """Longest pauses. Each try of a model may download it whole."""
+_MAX_KILLS = 4
+"""So many kills, over 21 minutes, mean that a file needs more memory than there is."""
+_KILLED = "its reader was killed again and again, perhaps for lack of memory"
 _CAUSES = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
 _WITHOUT_DECODER = {
     **dict.fromkeys(("image/heic", "image/heif"), "pkn cannot decode HEIC; upload it as JPEG"),
@@ -85,7 +89,8 @@ class Session:
         self.current: tuple[str, float | None] | None = None
         """The title of the file in progress, and its share that is done."""
         self._paused_until = dict[str | int, float]()
-        """The kinds with an obstacle, and the rows of the files whose content is missing."""
+        """The kinds with an obstacle, and the rows of files with a missing content or a killed reader."""
+        self._kills = Counter[int]()
         self._failures = Counter[str | int]()
         self._enqueued_at = -1
         self._model = config().speech_model
@@ -114,7 +119,8 @@ class Session:
                 await store.write(partial(queue.enqueue, files=new))
         self._paused_until = paused = {one: end for one, end in self._paused_until.items() if end > now}
         kinds, absent = {SCAN, SPEECH} - paused.keys(), [one for one in paused if isinstance(one, int)]
-        held = await store.read(lambda db: queue.next_file(db, scope, kinds, absent))
+        killed = [row for row in absent if row in self._kills]
+        held = await store.read(lambda db: queue.next_file(db, scope, kinds, absent, killed))
         # The languages follow the user's texts, and a pack may be installed at any time.
         if now >= self._packs_due and (held or self.missing_pack or not self._packs_due):
             await self._check_packs()
@@ -125,7 +131,7 @@ class Session:
     async def _check_packs(self) -> None:
         self._packs_due = self._env.monotonic() + _LOOK_AGAIN_SECONDS / 2
         names, lacking = {SPEECH: self._model}, list[str]()
-        with suppress(Missing):  # The first scan reports it.
+        with suppress(Missing, ProcessKilled):  # The first scan reports it.
             found = await self.engines.find_tesseract()
             names[SCAN], missing, lacking = "+".join(sorted(found.packs)), found.missing, found.lacking
             self.missing_pack = Obstacle(str(missing), missing.command) if missing else None
@@ -172,6 +178,13 @@ class Session:
             log.event("recognition.model_failed", LogLevel.WARNING, error=str(error))
             self._postpone(kind, _MODEL_PAUSE_SECONDS)
             return
+        except ProcessKilled:
+            log.event("recognition.killed", LogLevel.WARNING, item=cid_text(held.record.item_id))
+            self._kills[held.rowid] += 1
+            if self._kills[held.rowid] < _MAX_KILLS:
+                self._postpone(held.rowid, _FILE_PAUSE_SECONDS)
+                return
+            problem = _KILLED
         except FileFailed as error:
             problem, needs_yes = str(error), isinstance(error, _NeedsYes)
         except (LookupError, OriginalChanged, BadManifest, BadChunk):

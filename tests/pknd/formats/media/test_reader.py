@@ -101,6 +101,11 @@ def test_a_file_that_wants_more_memory_than_there_is_cannot_be_read(reader: Medi
     assert facts(reader, "image/png", photo("PNG")) == Facts(width=64, height=40)
 
 
+def kill(reader: MediaReader) -> None:
+    if (process := reader.process) is not None:
+        os.kill(process, signal.SIGKILL)
+
+
 @pytest.mark.slow
 def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     data = photo("PNG")
@@ -109,9 +114,15 @@ def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     assert first is not None
 
     def dies(at: int, count: int) -> bytes:
-        os.kill(first, signal.SIGKILL)
+        kill(reader)
         return data[at : at + count]
 
+    def dies_once(at: int, count: int) -> bytes:
+        if reader.process == first:
+            kill(reader)
+        return data[at : at + count]
+
+    assert reader.facts("image/png", dies_once, len(data)) == Facts(width=64, height=40)
     assert reader.facts("image/png", dies, len(data)) is None
     assert facts(reader, "image/png", data) is not None
     assert reader.process != first

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+import shutil
 import sqlite3
 import subprocess
 from contextlib import closing
@@ -99,6 +101,33 @@ async def test_work_resumes_behind_the_last_part_despite_a_missing_language(tmp_
         assert [one.code for one in await daemon.library.recognition.alerts()] == ["recognition"]
         detail = await shown(anna, item)
         assert (detail.document_text or "").split() == ["Prior", "Appendix"] and not detail.missing_text
+
+
+@pytest.mark.needs("tesseract")
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("kills", [1, 4])
+async def test_a_scan_is_tried_again_after_its_reader_was_killed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kills: int
+) -> None:
+    (programs := tmp_path / "bin").mkdir()
+    (programs / "tesseract").write_text(
+        f'#!/bin/sh\nif [ "$1" = stdin ]; then echo >> "$0.runs"\n'
+        f'[ $(wc -l < "$0.runs") -gt {kills} ] || kill -9 $$; fi\n'
+        f'exec {shutil.which("tesseract")} "$@"\n'
+    )
+    (programs / "tesseract").chmod(0o755)
+    monkeypatch.setenv("PATH", str(programs), prepend=os.pathsep)
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as daemon:
+        await publish(anna, scan(tmp_path / "book.pdf", "Appendix"), "private")
+        state = await turn_on(anna)
+        assert (state.done, state.failed) == (0, ())
+        await settle(seconds=1500)
+        failed = (await daemon.library.recognition.state()).failed
+        if kills == 1:
+            assert not failed and await hits(anna, "appendix")
+        else:
+            assert "killed again and again" in str(failed)
 
 
 @pytest.mark.needs("tesseract")

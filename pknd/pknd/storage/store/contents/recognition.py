@@ -102,15 +102,28 @@ def _kind(version: Record) -> str | None:
 
 
 def next_file(
-    db: sqlite3.Connection, scope: Scope, kinds: Collection[str], absent: Collection[int]
+    db: sqlite3.Connection,
+    scope: Scope,
+    kinds: Collection[str],
+    absent: Collection[int],
+    paused: Collection[int],
 ) -> Held | None:
-    """Choose a waiting file: those that are here first, then new ones, then scans, then the newest."""
+    """Choose a waiting file: those that are here first, then new ones, then scans, then the newest.
+
+    The `absent` rows are passed over until their content has come, and the `paused` ones in any case.
+    """
     row = db.execute(
         f"SELECT record.rowid {_QUEUE} AND NOT is_done"  # noqa: S608
         " AND recognition.kind IN (SELECT value FROM json_each(:kinds))"
         " AND (complete OR record.rowid NOT IN (SELECT value FROM json_each(:absent)))"
+        " AND record.rowid NOT IN (SELECT value FROM json_each(:paused))"
         f" ORDER BY complete DESC, asked, recognition.kind = '{SCAN}' DESC, record.rowid DESC LIMIT 1",
-        {**scope.values, "kinds": json.dumps([*kinds]), "absent": json.dumps([*absent])},
+        {
+            **scope.values,
+            "kinds": json.dumps([*kinds]),
+            "absent": json.dumps([*absent]),
+            "paused": json.dumps([*paused]),
+        },
     ).fetchone()
     return None if row is None else get_row(db, row[0])
 
