@@ -19,6 +19,8 @@ AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _LEAST_CHARS = 8
 _OWNER_CHARS = 14
+_OTHER_OWNER = "(other)"
+"""Marks a team that the user is not in, if no owner's name tells it from one of theirs."""
 _USE = "use trusted, public, private, a team or a person"
 
 
@@ -191,12 +193,18 @@ def audience_label(view: PeopleView, audience: str) -> str:
         name: str | None = view.name(member)[0]
     else:
         name = name_in(audience)
+    if name is None:
+        return audience
     # Faces decide by the label, and would take the item of a person called "public" for a public one.
-    return (
-        audience
-        if name is None or name.casefold() in RESERVED or circles_called(view.circles, view, name)
-        else name
-    )
+    if name.casefold() not in RESERVED and not circles_called(view.circles, view, name):
+        return name
+    if member is not None:
+        return audience
+    if (left := view.left.get(audience)) is not None:
+        full_name = full_circle_name(view, left)
+        if not circles_called(view.circles, view, full_name):
+            return full_name
+    return f"{_OTHER_OWNER}/{name}"
 
 
 def person_label(view: PeopleView, person: AuthorId) -> str:
