@@ -20,14 +20,15 @@ import sys
 import tempfile
 import zipfile
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent
 IS_WINDOWS = os.name == "nt"  # noqa: TID251 - pkn is not installed yet
 PYTHONS = "3.14" if IS_WINDOWS and platform.machine() == "ARM64" else ">=3.11,<3.15"
 """These have all wheels. uv downloads one if the machine has none."""
-# Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
-WITH_PYTHON = ("--python", PYTHONS, *(["--managed-python"] if IS_WINDOWS else []))
+MINOR_VERSIONS = ("3.14", "3.13", "3.12", "3.11")
+OLDEST_SQLITE = (3, 36, 0)
 TESTED = "requirements/dev.txt"
 """Relative, since uv splits the value of --constraints at spaces."""
 PACKAGES = "Lib/site-packages" if IS_WINDOWS else "lib/*/site-packages"
@@ -57,7 +58,7 @@ class Installation:
         places = {"UV_TOOL_DIR": str(self.folder.parent), "UV_TOOL_BIN_DIR": str(self.commands)}
         # Or uv would tell the user to change PATH.
         places["PATH"] = os.pathsep.join((*os.get_exec_path(), str(self.commands)))
-        tested = (*WITH_PYTHON, "--no-build", "--constraints", TESTED)
+        tested = (*python_options(), "--no-build", "--constraints", TESTED)
         return _uv("tool", "install", *tested, *options, requirement, **places)
 
     def has(self, file: str) -> bool:
@@ -154,6 +155,7 @@ def main() -> None:
         print(f"\n{no_editor}", file=sys.stderr)
     if not is_up:
         raise Failed("pkn is installed, but did not start. The lines above say why.")
+    pkn.run("pkn_cli.desktop", "--hand-over")
     if not has_icon:
         raise Failed("pkn runs, but may lack its icon. The lines above say why. `pkn up --web` opens it too.")
 
@@ -216,10 +218,25 @@ def _prepare() -> None:
     os.environ.setdefault("UV_SYSTEM_CERTS" if version >= (0, 11) else "UV_NATIVE_TLS", "true")
 
 
+@cache
+def python_options() -> tuple[str, ...]:
+    """Choose an installed Python whose SQLite is new enough, or else one that uv downloads."""
+    # Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
+    for request in () if IS_WINDOWS else (PYTHONS, *MINOR_VERSIONS):
+        with suppress(OSError, subprocess.CalledProcessError):
+            python = _ask_uv("python", "find", "--system", "--no-project", request)
+            check = f"import sqlite3, sys; sys.exit(sqlite3.sqlite_version_info < {OLDEST_SQLITE})"
+            subprocess.run([python, "-I", "-c", check], stderr=subprocess.DEVNULL, check=True)
+            return ("--python", python)
+    return ("--python", PYTHONS, "--managed-python")
+
+
 def _build(folder: Path) -> tuple[Path, str]:
     """Return the wheel, and what to tell the user if it lacks the visual editor."""
     print("Building pkn. This takes a minute.", flush=True)
-    if not _uv("build", "--wheel", *WITH_PYTHON, "--build-constraints", TESTED, "--out-dir", str(folder)):
+    if not _uv(
+        "build", "--wheel", *python_options(), "--build-constraints", TESTED, "--out-dir", str(folder)
+    ):
         raise Failed("pkn was not built, and nothing has changed. The lines above say why.")
     [wheel] = folder.glob("*.whl")
     with zipfile.ZipFile(wheel) as files:

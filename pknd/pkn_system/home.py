@@ -17,6 +17,22 @@ SOCKET_LOOK_SECONDS = 5.0
 """The daemon replaces a deleted socket file within this time."""
 LEAST_FREE_BYTES = 500_000_000
 """With less free space the user is warned."""
+MOVE_HOME = "stop pkn, move that folder to a local disk, and name its new place in PKN_HOME"
+_REMOTE_FUSE = tuple(
+    f"fuse.{name}"
+    for name in (
+        "sshfs",
+        "rclone",
+        "s3fs",
+        "gcsfuse",
+        "gvfs",
+        "glusterfs",
+        "ceph",
+        "juicefs",
+        "smb",
+        "vmhgfs",
+    )
+)
 
 
 def shows_unexpected_end(trace: Path) -> bool:
@@ -51,3 +67,13 @@ def _data_folder() -> str:
 def is_in_app_package(folder: Path) -> bool:
     """Tell whether Windows deletes a folder together with an app from the Microsoft Store."""
     return "/appdata/local/packages/" in Path(os.path.realpath(folder)).as_posix().casefold()
+
+
+def network_drive_warning(folder: Path) -> str | None:
+    """Warn of a home on a network drive. SQLite's write-ahead log needs a local disk."""
+    kind = system.silent_volume(folder)
+    # Most other file systems in user space are local, such as those of containers and encrypted folders.
+    if kind is None or (kind.startswith("fuse.") and not kind.startswith(_REMOTE_FUSE)):
+        return None
+    named = "" if kind == "network" else f" ({kind})"
+    return f"your home {folder} is on a network drive{named}, where its database can be damaged"

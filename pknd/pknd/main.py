@@ -12,11 +12,12 @@ import signal
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_system import system
-from pkn_system.home import FAILURE_NAME, TRACE_NAME, home_folder
+from pkn_system.home import FAILURE_NAME, MOVE_HOME, TRACE_NAME, home_folder, network_drive_warning
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
@@ -44,6 +45,8 @@ HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
 WRONG_WORDS = 65
 _MOST_INPUT = 4096
+_FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable", "system")
+"""A network drive may cause these, since many lack sockets, locks or owners."""
 
 Run = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
 """The daemon: it runs until the event is set, or sets it itself, and returns when all is closed."""
@@ -82,6 +85,8 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
                 home=home.folder,
                 pid=os.getpid(),
             )
+            if warning := network_drive_warning(home.folder):
+                log.event("home.network_drive", LogLevel.WARNING, problem=warning, hint=MOVE_HOME)
             if invitation is not None:
                 _join(home, invitation)
             with traced(home.folder / TRACE_NAME, is_expected=_told):
@@ -91,7 +96,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             # For doctor, since nobody sees what a service prints. A refused recovery or join changes nothing.
             if seed is None and invitation is None:
                 with contextlib.suppress(OSError):
-                    line = in_words((_told(error) or summarised(error)).line())
+                    line = in_words((_explained(error, home.folder) or summarised(error)).line())
                     (home.folder / FAILURE_NAME).write_text(line, "utf-8", "replace")
             raise
         finally:
@@ -99,7 +104,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     except KeyboardInterrupt:
         return 1
     except Exception as error:
-        return _failed(error, background=given.background)
+        return _failed(error, home_folder(given.home), background=given.background)
     return 0
 
 
@@ -294,10 +299,10 @@ def _exit_timer() -> threading.Timer:
     return timer
 
 
-def _failed(error: Exception, *, background: bool) -> int:
+def _failed(error: Exception, folder: Path, *, background: bool) -> int:
     """Say in one line what was wrong and what to do, and in the log where that is not stderr as well; the
     exit status."""
-    told = _told(error)
+    told = _explained(error, folder)
     if told is None:
         told = DomainError(
             "internal", f"unexpected error: {type(error).__name__}: {error}", "--log-level debug shows where"
@@ -309,6 +314,16 @@ def _failed(error: Exception, *, background: bool) -> int:
     if told.code == "wrong-words":
         return WRONG_WORDS
     return HOME_IN_USE if isinstance(told, HomeInUse) else 1
+
+
+def _explained(error: Exception, folder: Path) -> DomainError | None:
+    """Find the error for the user, and name a network drive where that is its likely cause."""
+    failure = _told(error)
+    if failure is None or failure.code not in _FILE_SYSTEM_FAILURES:
+        return failure
+    if warning := network_drive_warning(folder):
+        return DomainError(failure.code, f"{failure.message}; {warning}", MOVE_HOME)
+    return failure
 
 
 def _told(error: BaseException) -> DomainError | None:

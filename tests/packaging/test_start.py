@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -19,6 +20,7 @@ from lxml import html
 from pkn_cli.context import App
 from pkn_cli.desktop.installing import stop
 from pkn_client.process import daemon_process
+from pknd.storage.store.engine.database import OLDEST_SQLITE
 from tests.support.harness import Node, running, wait_for
 from tests.support.icon import Account, follow
 from tests.support.notifications import desktop
@@ -83,6 +85,24 @@ class Colleague(Account):
         file.write_text(re.sub(pattern, replacement, text, count=1, flags=re.MULTILINE), "utf-8")
         yield
         file.write_text(text, "utf-8")
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("has_fitting_one", [True, False])
+def test_a_python_with_an_old_sqlite_is_passed_over(tmp_path, monkeypatch, has_fitting_one):
+    (tmp_path / "sqlite3.py").write_text("sqlite_version_info = (3, 35, 5)")
+    fitting = f'3.12) echo "{sys.executable}";;' if has_fitting_one else ""
+    programs = {
+        "old": f'cd "{tmp_path}"; exec "{sys.executable}" -c "$3"',
+        "uv": f'case "$6" in {fitting} 3.13) exit 2;; *) echo "{tmp_path}/old";; esac',
+    }
+    for name, line in programs.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{line}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("UV", str(tmp_path / "uv"))
+    start = runpy.run_path(str(REPOSITORY / "start.py"))
+    assert start["python_options"]()[-1] == (sys.executable if has_fitting_one else "--managed-python")
+    assert start["OLDEST_SQLITE"] == OLDEST_SQLITE
 
 
 @pytest.mark.long

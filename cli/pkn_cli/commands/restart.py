@@ -10,6 +10,7 @@ from pkn_cli.offline import settings_offline
 from pkn_cli.output.foreign import harmless
 from pkn_cli.service.calls import call
 from pkn_cli.service.manager import system_unit_of
+from pkn_cli.service.ownership import take_over_command
 from pkn_cli.starting import is_new, restart_system_unit, start_daemon, stop_daemon
 from pkn_protocol.control.status import Status
 
@@ -34,6 +35,8 @@ def restart(app: App) -> None:
     else:
         stop_daemon(app)
         reply, started = start_daemon(app, options)
+        if unit:
+            app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")
     status = app.result(Status, {**reply, "stopped": stopped, "started": started})
     where = ", ".join(status.listen) or "no address"
     app.say(harmless(f"pknd {status.version} has {'re' * stopped}started, and listens on {where}"))

@@ -80,8 +80,8 @@ def remove(app: App) -> None:
 def unit(app: App) -> None:
     """Write a systemd unit for a server.
 
-    The unit starts your daemon with the system, as the owner of your home, and needs no login. The command
-    installs nothing.
+    The unit starts your daemon with the system, as the owner of your home, and needs no login. It takes over
+    from a daemon that is already running. The command installs nothing.
     """
     from pkn_cli.service.systemd import system_unit
 
@@ -96,7 +96,7 @@ def unit(app: App) -> None:
         return
     app.say(text.rstrip())
     if sys.stdout.isatty():
-        app.note(f"save this as {file}, then: {typed('down')}; sudo systemctl enable --now {name}")
+        app.note(f"save this as {file}, then: sudo systemctl enable --now {name}")
 
 
 def _require_home(app: App) -> None:

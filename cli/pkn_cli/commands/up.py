@@ -16,6 +16,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.service.manager import system_unit_of
+from pkn_cli.service.ownership import take_over_command
 from pkn_cli.starting import is_new, start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import INVITATIONS
@@ -225,7 +226,7 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     if not started:
         note_old_daemon(app, about)
     for alert in about.alerts:
-        if alert.code == "version":
+        if alert.code in ("version", "network-drive"):
             app.note(f"{alert.text}; {alert.next}")
     if started and (unit := system_unit_of(app.home)):
-        app.note(f"systemd does not watch this run; use: {typed('down')}; sudo systemctl start {unit.stem}")
+        app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")

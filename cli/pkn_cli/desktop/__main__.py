@@ -21,8 +21,15 @@ def main() -> None:
     parser.add_argument("--home", metavar="DIR", help="where everything is kept (default: $PKN_HOME)")
     one = parser.add_mutually_exclusive_group()
     one.add_argument("file", nargs="?", type=Path, help="an invitation to show")
-    for act in (installing.install, installing.options, installing.stop, installing.remove):
-        one.add_argument(f"--{act.__name__}", dest="act", action="store_const", const=act, help=act.__doc__)
+    for act in (
+        installing.install,
+        installing.options,
+        installing.stop,
+        installing.hand_over,
+        installing.remove,
+    ):
+        option = "--" + act.__name__.replace("_", "-")
+        one.add_argument(option, dest="act", action="store_const", const=act, help=act.__doc__)
     given = parser.parse_args()
     app = App(given.home)
     try:

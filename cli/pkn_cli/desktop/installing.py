@@ -5,11 +5,14 @@ from __future__ import annotations
 import json
 import os
 import sys
+from contextlib import suppress
 
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.last_start import last_options
-from pkn_cli.service.manager import daemon_command, errors_file, installed
-from pkn_cli.starting import stop_patiently
+from pkn_cli.service.manager import daemon_command, errors_file, installed, system_unit_of
+from pkn_cli.service.ownership import renew_command, take_over_command, takes_over
+from pkn_cli.starting import restart_system_unit, stop_patiently
 from pkn_client.process import daemon_process
 from pkn_system import system
 
@@ -32,6 +35,20 @@ def options(app: App) -> None:
 def stop(app: App) -> None:
     """Stop the daemon, also one that is still starting."""
     stop_patiently(app)
+
+
+def hand_over(app: App) -> None:
+    """Let a server's unit take over from the daemon, or print the command for an administrator."""
+    if (unit := system_unit_of(app.home)) is None:
+        return
+    if not takes_over(unit):
+        print(f"Your server's unit is from an earlier pkn. To renew it: {renew_command(unit)}")
+    else:
+        with suppress(Failure):  # Most users need sudo.
+            restart_system_unit(app, unit.stem)
+            print("systemd runs your daemon again.")
+            return
+    print(f"systemd does not watch your daemon until you type: {take_over_command(unit)}")
 
 
 def remove(app: App) -> None:

@@ -12,23 +12,33 @@ from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import NotRunning, Starting
 from pkn_cli.output.amounts import moment, size
-from pkn_cli.service.manager import installed, system_unit_of
+from pkn_cli.service.manager import errors_file, installed, system_unit_of
+from pkn_cli.service.ownership import renew_command, take_over_command, takes_over, unit_state
+from pkn_client.process import daemon_process
 from pkn_system import system
-from pkn_system.home import FAILURE_NAME, LEAST_FREE_BYTES, is_in_app_package
+from pkn_system.home import (
+    FAILURE_NAME,
+    LEAST_FREE_BYTES,
+    MOVE_HOME,
+    is_in_app_package,
+    network_drive_warning,
+)
 
 _CLOCK_SLACK_SECONDS = 3600
 
 
 def stopped(home: Path, failure: NotRunning) -> Finding:
     """Say why no daemon answers."""
+    unit = system_unit_of(home)
+    start = f"sudo systemctl restart {unit.stem}" if unit else typed("up")
     file = home / FAILURE_NAME
     try:
         reason, since = file.read_text("utf-8", "replace"), int(file.stat().st_mtime * 1000)
     except OSError:
         reason = ""
     if reason:
-        return Finding("daemon", f"pknd gave up: {reason}", f"correct that, then: {typed('up')}", since=since)
-    return Finding("daemon", failure.message, failure.hint if isinstance(failure, Starting) else typed("up"))
+        return Finding("daemon", f"pknd gave up: {reason}", f"correct that, then: {start}", since=since)
+    return Finding("daemon", failure.message, failure.hint if isinstance(failure, Starting) else start)
 
 
 def disk(home: Path) -> Finding:
@@ -39,6 +49,8 @@ def disk(home: Path) -> Finding:
             f"Windows deletes {home} when the Microsoft Store's Python is uninstalled",
             r"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: uv run start.py",
         )
+    if warning := network_drive_warning(home):
+        return Finding("network-drive", warning, MOVE_HOME)
     free = shutil.disk_usage(home).free
     if free < LEAST_FREE_BYTES:
         return Finding("disk", f"only {size(free)} are free in {home}", "delete something on this volume")
@@ -76,9 +88,9 @@ def clock(home: Path) -> Finding:
 
 
 def service(home: Path) -> Finding:
-    """Check that the installed service names a program that exists."""
+    """Check that the installed service names a program that exists, and watches the daemon."""
     if unit := system_unit_of(home):
-        return Finding("service", f"your daemon starts with the system, by {unit}")
+        return _system_unit(home, unit)
     if (manager := installed(home)) is None:
         return Finding("service", f"none; {typed('service install')} starts your daemon at each login")
     written = manager.file.read_bytes()
@@ -88,7 +100,34 @@ def service(home: Path) -> Finding:
             f"{manager.file} runs another installation of pkn",
             typed("service install"),
         )
-    return Finding("service", "your daemon starts when you log in")
+    found = "your daemon starts when you log in"
+    state = unit_state(manager.file, of_user=True) if system.service_manager == "systemd" else None
+    pid = daemon_process(home)
+    if state is not None and pid not in (None, state.pid):
+        # No fault: the first start and a start with options are by hand, and the next login ends that.
+        advice = f"to let systemd restart it after a crash: {typed('down')}; {typed('up')}"
+        return Finding("service", f"{found}, but this run was started by hand", hint=advice)
+    if state is not None and state.has_failed:
+        return Finding(
+            "service", f"{manager.file.name} has failed; {errors_file(home)} says why", typed("up")
+        )
+    return Finding("service", found)
+
+
+def _system_unit(home: Path, unit: Path) -> Finding:
+    state = unit_state(unit)
+    pid = daemon_process(home)
+    if state is not None and pid not in (None, state.pid):
+        problem = "has failed, and does not watch" if state.has_failed else "does not watch"
+        found = f"{unit.name} {problem} your daemon, so nothing restarts it after a crash"
+        return Finding("service", found, take_over_command(unit))
+    if state is not None and state.has_failed:
+        advice = f"see: journalctl -u {unit.stem}; then: sudo systemctl restart {unit.stem}"
+        return Finding("service", f"{unit.name} has failed", advice)
+    if not takes_over(unit):
+        found = f"{unit} is from an earlier pkn, and fails if your daemon runs already"
+        return Finding("service", found, hint=renew_command(unit))
+    return Finding("service", f"your daemon starts with the system, by {unit}")
 
 
 def editor() -> Finding:

@@ -9,8 +9,8 @@ from pkn_cli.failures import Failure
 _SECONDS = 30.0
 
 
-def call(*command: str) -> None:
-    """Run a command of the service manager.
+def call(*command: str) -> str:
+    """Run a command of the service manager, and return its output.
 
     Raises:
         Failure: it is missing, or failed; with the first line that it printed.
@@ -31,3 +31,4 @@ def call(*command: str) -> None:
             "service-failed",
             f"{' '.join(command)} failed: {said[0] if said else f'status {done.returncode}'}",
         )
+    return done.stdout

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -27,6 +28,7 @@ ExecStart={command}
 StandardError=append:{errors}
 Restart=on-failure
 RestartSec=5
+OOMPolicy=continue
 RestartPreventExitStatus={in_use}
 
 [Install]
@@ -44,11 +46,13 @@ StartLimitIntervalSec=0
 [Service]
 Type=exec
 User={user}
+ExecStartPre=-{stop}
 ExecStart={command}
 Restart=on-failure
 RestartSec=15
 RestartPreventExitStatus={in_use}
 KillMode=mixed
+OOMPolicy=continue
 NoNewPrivileges=true
 
 [Install]
@@ -97,10 +101,16 @@ def unit(command: Sequence[str], errors: Path) -> str:
 
 
 def system_unit(command: Sequence[str], home: Path, user: str) -> str:
-    """Write the unit for a server. It never gives up, since nobody is there to start it again."""
+    """Write the unit for a server. It never gives up, since nobody is there to start it again.
+
+    It first stops a daemon that an installation, an update or `pkn up` has started.
+    """
+    stop = [sys.executable, "-P", "-m", "pkn_cli.desktop", "--home", str(home), "--stop"]
     # Only commands have variables.
     mount = quoted(str(home)).replace("$$", "$")
-    return _SYSTEM_UNIT.format(command=_line(command), home=mount, user=user, in_use=_HOME_IN_USE)
+    return _SYSTEM_UNIT.format(
+        stop=_line(stop), command=_line(command), home=mount, user=user, in_use=_HOME_IN_USE
+    )
 
 
 def _line(command: Sequence[str]) -> str:

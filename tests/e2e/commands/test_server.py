@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -12,6 +14,13 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from pkn_cli.context import App
+from pkn_cli.desktop.installing import hand_over
+from pkn_cli.diagnosis import machine
+from pkn_cli.service import manager
+from pkn_cli.service.systemd import system_unit
+from pkn_client.process import daemon_process
+from pkn_system import system
 from pknd.storage.home import Home
 from tests.support.harness import Node
 from tests.support.inside import Inside
@@ -39,8 +48,6 @@ def test_a_new_volume_a_failed_start_a_hangup_and_a_lost_socket(tmp_path: Path) 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
 def test_systemd_accepts_the_system_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    from pkn_cli.service import manager
-
     node = Node("Server", tmp_path / "a 5% $x")
     node.home.mkdir(parents=True)
     (file := tmp_path / "pknd.service").write_text(node.run("service", "unit").stdout)
@@ -48,6 +55,95 @@ def test_systemd_accepts_the_system_unit(tmp_path: Path, monkeypatch: pytest.Mon
     assert checked.returncode == 0 and "pknd.service" not in checked.stderr, checked.stderr
     monkeypatch.setattr(manager, "_SYSTEM_UNITS", tmp_path)
     assert manager.system_unit_of(node.home.resolve()) and not manager.system_unit_of(node.home.parent)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(system.service_manager != "systemd", reason="this system has no systemd")
+def test_the_unit_stops_a_daemon_that_was_started_by_hand(tmp_path: Path) -> None:
+    node = Node("Server", tmp_path)
+    node.pkn("up", "--name", "Server", "--no-mdns", "--listen", "127.0.0.1:0")
+    try:
+        unit = node.run("service", "unit").stdout
+        [stop] = re.findall(r"(?m)^ExecStartPre=-(.*)", unit)
+        for _ in ("running", "stopped"):
+            subprocess.run(shlex.split(stop), check=True)
+            assert daemon_process(node.home) is None
+    finally:
+        node.pkn("down")
+    assert "\nOOMPolicy=continue\n" in unit
+
+
+class Server:
+    """A home with an enabled unit, and a stand-in for systemctl that refuses to change anything."""
+
+    def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.home = folder.resolve()
+        self.unit = folder / "pknd.service"
+        self.unit.write_text(system_unit(["pknd"], self.home, "ann"))
+        self._systemctl = folder / "systemctl"
+        monkeypatch.setattr(manager, "_SYSTEM_UNITS", folder)
+        monkeypatch.setenv("PATH", str(folder))
+
+    def reports(self, state: str, pid: int) -> None:
+        active, sub = state.split()
+        lines = f"MainPID={pid}\nActiveState={active}\nSubState={sub}"
+        self._systemctl.write_text(f'#!/bin/sh\n[ "$1" = show ] && echo "{lines}"\n')
+        self._systemctl.chmod(0o755)
+
+    def is_from_an_earlier_release(self) -> None:
+        self.unit.write_text(re.sub("ExecStartPre.*\n", "", self.unit.read_text()))
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize(
+    ("state", "main_pid", "daemon_pid", "problem"),
+    [
+        ("active running", 41, 41, None),
+        ("failed failed", 0, 41, "has failed, and does not watch"),
+        ("inactive dead", 0, 41, "does not watch"),
+        ("activating auto-restart", 0, None, "has failed"),
+    ],
+)
+def test_doctor_compares_the_unit_with_the_daemon(
+    tmp_path, monkeypatch, state, main_pid, daemon_pid, problem
+):
+    server = Server(tmp_path, monkeypatch)
+    server.reports(state, main_pid)
+    monkeypatch.setattr(machine, "daemon_process", lambda home: daemon_pid)
+    finding = machine.service(server.home)
+    if problem is None:
+        assert not finding.next and not finding.hint
+        server.is_from_an_earlier_release()
+        assert "service unit | sudo tee" in machine.service(server.home).hint
+    else:
+        assert problem in finding.found and finding.next.endswith("sudo systemctl restart pknd")
+
+
+@pytest.mark.needs("posix")
+def test_an_update_says_how_the_unit_takes_over(tmp_path, monkeypatch, capsys):
+    server = Server(tmp_path, monkeypatch)
+    server.reports("inactive dead", 0)
+    hand_over(App(str(server.home)))
+    assert capsys.readouterr().out.endswith("until you type: sudo systemctl restart pknd\n")
+    server.is_from_an_earlier_release()
+    hand_over(App(str(server.home)))
+    assert " down; sudo systemctl restart pknd" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_remote"),
+    [("nfs4", True), ("fuse.sshfs", True), ("network", True), ("fuse.fuse-overlayfs", False), (None, False)],
+)
+def test_doctor_warns_of_a_home_on_a_network_drive(tmp_path, monkeypatch, kind, is_remote):
+    monkeypatch.setattr(type(system), "silent_volume", lambda self, path: kind)
+    finding = machine.disk(tmp_path)
+    assert ("network drive" in finding.found and "local disk" in finding.next) == is_remote
+
+
+async def test_a_home_on_a_network_drive_starts_with_an_alert(tmp_path, monkeypatch):
+    monkeypatch.setattr(type(system), "silent_volume", lambda self, path: "nfs4")
+    async with Inside("Server", tmp_path).running() as daemon:
+        assert "network-drive" in [alert.code for alert in await daemon.storage.disk_alerts()]
 
 
 async def test_a_tunnel_on_another_port_has_its_own_cookie_and_origin(tmp_path: Path) -> None:

@@ -71,8 +71,8 @@ class SqliteTooOld(DomainError):
     def __init__(self, version: str) -> None:
         super().__init__(
             "sqlite-too-old",
-            f"this Python has SQLite {version}, and pkn needs 3.35 or later",
-            "install pkn with a newer Python, such as the one from python.org or uv",
+            f"this Python has SQLite {version}, and pkn needs 3.36 or later",
+            "install pkn again with `uv run start.py`, which picks a Python that has it",
         )
 
 

@@ -328,8 +328,8 @@ async def test_any_home_opens_twice_and_its_name_survives_a_shell(tmp_path: Path
 
 
 def test_an_sqlite_that_is_too_old_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 34, 1))
-    with pytest.raises(SqliteTooOld, match=r"needs 3\.35"):
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 35, 5))
+    with pytest.raises(SqliteTooOld, match=r"needs 3\.36"):
         Store.open(tmp_path)
 
 

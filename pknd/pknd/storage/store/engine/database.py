@@ -28,8 +28,8 @@ DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
 SCHEMA_VERSION = len(MIGRATIONS)
 """The number of migrations. An older pkn refuses a home with a higher one."""
-OLDEST_SQLITE = (3, 35, 0)
-"""The first with RETURNING."""
+OLDEST_SQLITE = (3, 36, 0)
+"""The first whose RETURNING gives the rows of a temporary table. start.py repeats it."""
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
 """Files up to this size are checked at every start (about 0.2 s). Larger ones are checked at the start after
 a crash, and otherwise in the background."""

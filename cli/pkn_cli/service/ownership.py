@@ -1,0 +1,46 @@
+"""Whether systemd owns the daemon, so that it starts it again after a crash."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from pkn_cli.context import typed
+from pkn_cli.failures import Failure
+from pkn_cli.service.calls import call
+
+
+@dataclass(frozen=True, slots=True)
+class UnitState:
+    """`pid` is that of the unit's main process, or 0."""
+
+    has_failed: bool
+    pid: int
+
+
+def unit_state(unit: Path, *, of_user: bool = False) -> UnitState | None:
+    """Ask systemd about a unit; None if it does not answer."""
+    scope = ["--user"] if of_user else []
+    try:
+        output = call("systemctl", *scope, "show", "--property=ActiveState,SubState,MainPID", unit.name)
+        values = dict(line.split("=", 1) for line in output.splitlines())
+        # A unit that never gives up waits for its next try, and is not called failed.
+        has_failed = values["ActiveState"] == "failed" or values["SubState"] == "auto-restart"
+        return UnitState(has_failed, int(values["MainPID"]))
+    except (Failure, KeyError, ValueError):
+        return None
+
+
+def takes_over(unit: Path) -> bool:
+    """Tell whether a server's unit stops another daemon by itself. Those of releases up to 0.7 do not."""
+    return "\nExecStartPre=" in unit.read_text("utf-8", "replace")
+
+
+def take_over_command(unit: Path) -> str:
+    """Write the command by which a server's unit replaces a daemon that was started by hand."""
+    restart = f"sudo systemctl restart {unit.stem}"
+    return restart if takes_over(unit) else f"{typed('down')}; {restart}"
+
+
+def renew_command(unit: Path) -> str:
+    return f"{typed('service unit')} | sudo tee {unit}; sudo systemctl daemon-reload"
