@@ -37,6 +37,7 @@ BY_NAME = (
     "following",
     "holding",
     "large_team",
+    "leads",
     "may_know",
     "meaning_at_size",
     "organisations",

@@ -54,6 +54,8 @@ def run() -> Iterator[Figure]:
         asker, holder = pair = [Node(name, folder) for name in ("Dora", "Emil")]
         fill(holder.home, _FRIENDS)
         with running(*pair):
+            # The asker would get all these summaries, and the holder would spend its time on that.
+            holder.pkn("config", "set", "give_leads", "false")
             _link(pair)
             wait_until_idle(holder)
             name = f"the same among {_FRIENDS},000 summaries, with a new note before each"

@@ -20,6 +20,7 @@ from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
 from pknd.finding.search.matching.answering import answering_notes
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import Filter
 
 _XQUAD = "xquad-en-en"
@@ -93,5 +94,6 @@ def _measure(
 
 def _notes(db: sqlite3.Connection, question: str) -> list[Cid]:
     return [
-        hit.held.record.id for hit in answering_notes(db, question, "en", Filter(now=NOW), lambda _: True)
+        hit.held.record.id
+        for hit in answering_notes(db, IndexReader(db), question, "en", Filter(now=NOW), lambda _: True)
     ]

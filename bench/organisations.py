@@ -3,6 +3,7 @@
 Colleagues join a team by its link. One friendship joins each two organisations, over a line with a round trip
 of 40 ms. Nobody vouches. A collection is dealt by chance, and each person keeps a quarter of their share
 private. People ask its questions in turn. Then each asker opens every result.
+In a second run two thirds of the people sleep.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import heapq
 import random
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from itertools import combinations, cycle
@@ -28,6 +29,7 @@ from bench.report import Figure, median_of
 from pkn_protocol.control.people import CONNECT, ConnectRequest
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QUERY, QueryRequest, QueryResult
 from pkn_protocol.control.status import STATUS
+from pkn_protocol.control.summaries import ITEMS, ListFilter
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.fanout import AskPeer, FanOut
 from pkn_protocol.search.patience import PeerCandidate
@@ -78,6 +80,10 @@ def run() -> Iterator[Figure]:
         yield Figure(f"{name}, opening a result through a friend", found.open_ms, "ms")
         yield Figure(f"{name}, with a frozen friend: the first query", first, "ms")
         yield median_of(f"{name}, with a frozen friend: later ones", later, "ms", _TRIPS, [NEEDED_MS])
+        quality, central = measure_asleep(held)
+        yield Figure(
+            f"{name}, nDCG@10 while two thirds sleep", quality, "", beside=("a central index", central)
+        )
 
 
 def measure(held: Collection, staff: int = STAFF) -> Measured:
@@ -107,13 +113,6 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
             frozen = [_ask(nodes[0], text) for text in list(held.queries.values())[:10]]
         finally:
             friend.resume()
-    central = [
-        score
-        for node, part in within.items()
-        for score in central_scores(
-            replace(part, queries={number: held.queries[number] for number, asker in turns if asker is node})
-        )
-    ]
     shares = [
         mean(len(names & notes) / len(notes) for names in reach.values())
         for notes in (_public(held), set(held.documents))
@@ -121,7 +120,7 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
     listed = sum(len(result.hits) for result in results)
     return Measured(
         mean(scores),
-        mean(central),
+        _central_ndcg(within, turns),
         shares[0],
         shares[1],
         listed,
@@ -131,6 +130,40 @@ def measure(held: Collection, staff: int = STAFF) -> Measured:
         cpu_ms,
         frozen,
     )
+
+
+def measure_asleep(held: Collection, staff: int = STAFF) -> tuple[float, float]:
+    """Return the nDCG of those who stay awake, and that of a central index of all that is within reach."""
+    with (
+        tempfile.TemporaryDirectory(prefix="pkn-bench-") as folder,
+        _dealt(held, staff, Path(folder)) as reach,
+    ):
+        # A result that cannot be opened does not tell its file's name.
+        names = {
+            item.item: str(client_of(node).show(item.item).name).removesuffix(".md")
+            for node in reach
+            for item in client_of(node)
+            .call(ITEMS, ListFilter(mine=True, limit=len(held.documents) // len(reach) + 1))
+            .items
+        }
+        awake = random.Random(3).sample([*reach], len(reach) // 3)
+        for node in reach.keys() - awake:
+            node.stop()
+        within = {node: _part(held, reach[node]) for node in awake}
+        turns = list(zip(held.queries, cycle(awake)))
+        scores = []
+        for number, node in turns:
+            hits = _ask(node, held.queries[number], _PATIENT_MS).hits
+            scores.append(ndcg([names[hit.item] for hit in hits], within[node].grades.get(number, {})))
+    return mean(scores), _central_ndcg(within, turns)
+
+
+def _central_ndcg(within: Mapping[Node, Collection], turns: Sequence[tuple[str, Node]]) -> float:
+    scores = []
+    for node, part in within.items():
+        asked = {number: part.queries[number] for number, asker in turns if asker is node}
+        scores += central_scores(replace(part, queries=asked))
+    return mean(scores)
 
 
 def _public(held: Collection) -> set[str]:

@@ -21,6 +21,9 @@ CREATE TABLE arrival (
     is_text INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX arrival_record ON arrival(record);
+CREATE TRIGGER lead_arrived BEFORE INSERT ON arrival
+    WHEN EXISTS (SELECT 1 FROM lead) AND EXISTS (SELECT 1 FROM unopened_lead WHERE record = new.record)
+BEGIN SELECT RAISE(IGNORE); END;
 
 CREATE TABLE author_total (
     author BLOB PRIMARY KEY,
@@ -537,6 +540,28 @@ CREATE TABLE late_version (
     drafted INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX late_version_item ON late_version(item);
+
+CREATE TABLE lead (
+    author BLOB PRIMARY KEY
+) WITHOUT ROWID;
+CREATE TRIGGER lead_went AFTER DELETE ON lead WHEN EXISTS (SELECT 1 FROM embedding_model) BEGIN
+    INSERT OR IGNORE INTO unembedded_document
+        SELECT doc, 0 FROM record CROSS JOIN document ON doc = record.rowid
+        WHERE author = old.author AND doc NOT IN (SELECT doc FROM embedding);
+END;
+
+CREATE TABLE lead_cut (
+    author BLOB PRIMARY KEY,
+    spare INTEGER NOT NULL,
+    is_left_out INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE lead_list (
+    device BLOB PRIMARY KEY,
+    partner BLOB NOT NULL,
+    heard INTEGER NOT NULL,
+    authors BLOB NOT NULL
+);
 
 CREATE TABLE link (
     target BLOB NOT NULL,
@@ -1099,6 +1124,14 @@ CREATE TABLE unembedded_document (
     stage INTEGER NOT NULL
 );
 CREATE INDEX unembedded_stage ON unembedded_document(stage, doc DESC);
+CREATE TRIGGER lead_to_embed BEFORE INSERT ON unembedded_document
+    WHEN EXISTS (SELECT 1 FROM unopened_lead WHERE record = new.doc)
+BEGIN SELECT RAISE(IGNORE); END;
+CREATE VIEW unopened_lead AS
+    SELECT record.rowid AS record FROM record WHERE +author IN lead AND audience IS NULL AND NOT EXISTS (
+        SELECT 1 FROM supplied WHERE supplied.item = record.item AND opened
+        AND (supplied.author = record.author OR instr(supplied.records, record.id))
+    );
 
 CREATE TABLE unread_comment (
     record INTEGER PRIMARY KEY

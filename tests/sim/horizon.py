@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import Horizon
 from pkn_protocol.trust.graph import distances
+from pkn_protocol.trust.leads import Partners
 from pkn_protocol.trust.quotas import Quota, author_quotas, stranger_quota
 from tests.sim.held import Floor
 
@@ -26,6 +27,7 @@ class People:
     ) -> None:
         self.blocked = frozenset(blocked)
         self.distances = distances(me, trusted, blocked, vouches)
+        self.partners = Partners()
         self._me = me
         self._trusted = trusted
         self._vouches = vouches
@@ -34,7 +36,7 @@ class People:
 
     def horizon(self, floors: Mapping[AuthorId, Floor]) -> Horizon:
         """What the machines are told; `floors` are those of the store."""
-        return Horizon(self._me, self.distances, self.blocked, dict(floors))
+        return Horizon(self._me, self.distances, self.blocked, dict(floors), partners=self.partners)
 
     def quota(self, author: AuthorId, strangers: int) -> Quota | None:
         """How much of an author may be held, where that is divided among so many strangers; None: all."""

@@ -74,8 +74,8 @@ class Plan:
     sides: list[dict[int, int]] = field(default_factory=list)
 
 
-def make_plan(settings: Settings, random: Random) -> Plan:
-    ties = make_ties(settings, random)
+def make_plan(settings: Settings, random: Random, ties: Ties | None = None) -> Plan:
+    ties = ties or make_ties(settings, random)
     count = settings.nodes
     ordinary = [node for node in range(count) if node not in ties.hubs]
     prolific = frozenset(random.sample(ordinary, round(settings.prolific * count)))

@@ -28,7 +28,7 @@ from tests.sim.network import Connection, LinkModel, Network
 from tests.sim.node import Node
 from tests.sim.oracle import Oracle, Verdict, horizon
 from tests.sim.overlay import Overlay
-from tests.sim.people import Author, Texts
+from tests.sim.people import Author, Texts, Ties
 from tests.sim.plan import Act, Restart, make_plan
 from tests.sim.report import figures, report
 from tests.sim.settings import MINUTE_MS, Settings
@@ -45,7 +45,7 @@ _COMPARED_WITHIN_MS = 1.2 * COMPARE_EVERY_MS
 class Simulation:
     """Everything of a run."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, ties: Ties | None = None) -> None:
         self.settings = settings
         self.random = Random(settings.seed)
         self.events = Events()
@@ -58,7 +58,7 @@ class Simulation:
             bandwidth=settings.bandwidth,
         )
         self.network = Network(self.events, self.random, model)
-        self.plan = make_plan(settings, self.random)
+        self.plan = make_plan(settings, self.random, ties)
         self.authors = [Author(settings.seed, number) for number in range(settings.nodes)]
         self.number_of = {author.author: author.number for author in self.authors}
         ties = self.plan.ties

@@ -29,6 +29,12 @@ def chain(tmp_path, monkeypatch):
         yield people
 
 
+def without_leads(person):
+    """Let a person name no friends, so that their notes reach her other friends only as results."""
+    person.pkn("config", "set", "give_leads", "false")
+    settle()
+
+
 def publish(author, text="# Autoclave\n\nDescale it with vinegar.\n", *more):
     item = author.publish(text, "--to", "public", *more)
     settle()

@@ -20,6 +20,8 @@ OPEN: list[m.Message] = [
     m.Ping(),
     m.Pong(),
     m.Want(1, 0, (m.WantEntry(HASH), m.WantEntry(HASH, (5, CID))), (HASH,), more=True),
+    m.Leads((AuthorId(b"a" * 32), AuthorId(KEY))),
+    m.Leads(()),
     m.Circles((KEY,)),
     m.Compare(1, 3_600_000, 1, 2, KEY[:16]),
     m.Same(1),

@@ -143,6 +143,8 @@ def _messages() -> list[tuple[str, m.Message]]:
         ("the first part of a want", m.Want(1, 0, (m.WantEntry(ANN),), more=True)),
         ("changes of a want", m.Want(8, 7, (floor,), (ANN, few[0]))),
         ("a want of nobody", m.Want(1, 0, ())),
+        ("leads", m.Leads((AuthorId(bytes(range(32))), AuthorId(bytes(range(32, 64)))))),
+        ("no leads", m.Leads(())),
         ("the beginning of a comparison", m.Compare(2**40, TIME, 1, 300, bytes(range(16)))),
         ("the end of one without differences", m.Same(24)),
     ]
@@ -172,6 +174,8 @@ def _malformed() -> Iterator[tuple[str, dict[str, Value], str]]:
     compare: dict[str, Value] = {"t": "c", "n": 1, "a": TIME, "m": 1, "y": 1, "o": bytes(16)}
     lists = b"".join(b"\x01\x00" + number.to_bytes(8, "big") + short for number in range(257))
     wrong: tuple[tuple[str, dict[str, Value]], ...] = (
+        ("a lead that is no key", {"t": "leads", "a": [ANN]}),
+        ("a lead too many", {"t": "leads", "a": [bytes(32)] * (m.MAX_LEADS + 1)}),
         ("an announcement without its bytes", {"t": "a"}),
         ("an announcement that is a list", {"t": "a", "d": [ANN]}),
         ("a part without ids", {"t": "a", "d": b"\x00\x00" + ANN}),

@@ -12,6 +12,7 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import write_invitation_file
+from pkn_cli.leads import note_leads
 from pkn_cli.output.amounts import age, ago, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
@@ -100,6 +101,7 @@ def new(
     """
     if circle is None:
         offer_privacy(app)
+    note_leads(app)
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)

@@ -15,6 +15,7 @@ from pkn_cli.command import PknCommand, command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.invitation_file import read_invitation_file
+from pkn_cli.leads import note_leads
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
@@ -127,6 +128,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         app.note("you trust each other now: each can read what the other publishes to trusted people")
         app.note(old_versions_note())
         app.note(f"to undo it: {typed(f'untrust {person_ref(person.id, person.petname)}')}")
+        note_leads(app)
     else:
         _print_problems(found)
         if found.mailbox:

@@ -9,6 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
+from pkn_cli.leads import leads_line, note_leads
 from pkn_cli.output.alerts import is_due, note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.deliveries import note_undelivered
@@ -65,6 +66,7 @@ def status(app: App, review: bool, yes: bool) -> None:
                 f"{count(about.items, 'item')} in {count(about.records, 'record')} "
                 f"by {count(about.authors, 'person', 'people')}",
             ),
+            ("leads", leads_line(about.leads)),
             ("news", f"{count(about.news, 'item')}: {typed('news')}" if about.news else ""),
             ("to read", f"{count(about.to_read, 'request')}: {typed('news')}" if about.to_read else ""),
             (
@@ -86,6 +88,8 @@ def status(app: App, review: bool, yes: bool) -> None:
     note_old_daemon(app, about)
     if sys.stderr.isatty():
         note_defaults(app, about)
+        if about.leads and about.leads.gives is None:
+            note_leads(app, about)
     for alert in about.alerts:
         print_alert(app, alert.code, alert.text, alert.next or alert.hint, alert.since)
         if alert.code == NEWER_RELEASE:

@@ -11,6 +11,7 @@ from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
+from pkn_cli.leads import note_leads
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
@@ -47,6 +48,7 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
     if asking and found.trust is not Trust.TRUSTED:
         _ask(app, found)
     before = None if petname is None else _called(app, petname)
+    note_leads(app)
     # The full id: the user confirmed this person, and no other.
     now = app.answer(TRUST.of(found.id), TrustRequest(petname))
     print_person(now, key=False)

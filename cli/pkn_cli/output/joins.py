@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
+from pkn_cli.leads import note_leads
 from pkn_cli.output.amounts import moment
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
 from pkn_protocol.control.errors import ErrorCode
@@ -39,3 +40,4 @@ def note_searches(app: App, team: Circle) -> None:
     if team.searches and team.team is None:
         app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
         app.note(f"to keep them from it: {typed(f'team searches {system.shell_word(team.name)} off')}")
+        note_leads(app)

@@ -13,7 +13,7 @@ from typing import Protocol
 
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review
-from pkn_protocol.control.status import Alert, OpenDefault, Status
+from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, Status
 from pkn_protocol.values import value_class
 from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.notifications.service import Notifications
@@ -42,6 +42,10 @@ class StatusService(Protocol):
     async def untold_defaults(self) -> tuple[OpenDefault, ...]: ...
 
     async def dismiss_defaults(self) -> None: ...
+
+    async def untold_leads(self) -> LeadsState | None: ...
+
+    async def dismiss_leads(self) -> None: ...
 
     def old_trust(self) -> str | None:
         """Name the user's readers while they may be out of date."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from pkn_protocol.control.status import Alert, OpenDefault, SettingSource, Status
+from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
 from pknd.base.crashes import crash_alerts
@@ -16,12 +16,13 @@ from pknd.library.wiring import LibraryWing
 from pknd.network.peers.service import fetching_of
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.disputes import dispute_alerts
+from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
-from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.lookup import counts, lead_counts
 from pknd.storage.store.records.retention import index_bytes, usage
-from pknd.storage.store.settings import DEFAULTS_TOLD
+from pknd.storage.store.settings import DEFAULTS_TOLD, LEADS_TOLD
 from pknd.storage.wiring import StorageWing
 
 _NAME_SEEN = OpenDefault("hidden", "true", "strangers in your network, as in a café, can see your name")
@@ -70,6 +71,21 @@ class StatusReport(AlertList):
     async def dismiss_defaults(self) -> None:
         await self._env.store.write(lambda db: DEFAULTS_TOLD.put(db, b""))
 
+    async def leads(self) -> LeadsState:
+        setting = self._config.config.give_leads
+        kept = await self._env.store.read(lead_counts)
+        return LeadsState(kept.items, kept.authors, gives_leads(self._people.view, setting), setting is None)
+
+    async def untold_leads(self) -> LeadsState | None:
+        """The same, while the browser is yet to tell or ask a user who has a friend to name."""
+        is_due = self._config.config.give_leads is None and bool(self._people.view.trusted)
+        if not is_due or self._env.store.is_damaged or await self._env.store.read(LEADS_TOLD.exists):
+            return None
+        return await self.leads()
+
+    async def dismiss_leads(self) -> None:
+        await self._env.store.write(lambda db: LEADS_TOLD.put(db, b""))
+
     async def _disputes(self) -> list[Alert]:
         view, now = self._people.view, self._env.now()
         return await self._env.store.read(lambda db: dispute_alerts(db, view, now)) if view.teams else []
@@ -115,6 +131,7 @@ class StatusReport(AlertList):
             removed=(me, self._env.keys.device) in self._people.view.removed,
             alerts=await self.alerts(),
             defaults=await self.defaults(),
+            leads=await self.leads(),
             old_trust=self.old_trust(),
             meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),

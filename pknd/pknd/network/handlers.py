@@ -91,6 +91,8 @@ class PeerHandlers:
         if isinstance(message, m.Own):
             await self.wing.exchange.receive(connection, message)
             return
+        if isinstance(message, m.Leads | m.Want):
+            self.wing.leads.receive(connection, message)
         if isinstance(message, m.Compare):
             self.wing.clocks.compared(connection.peer.device, message.at)
         await self.wing.sync.receive(connection, message)

@@ -13,12 +13,14 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.trust.leads import leads_room
 from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
 from pknd.base.tasks import note_failure
 from pknd.social.circles.quota import circle_quota
+from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import release_database_pages
@@ -27,6 +29,7 @@ from pknd.storage.store.records.forgetting import bytes_of_marks, forget_strange
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retention import (
     BEYOND_HORIZON,
+    Stranger,
     Usage,
     drop_payloads,
     halve_records,
@@ -85,8 +88,10 @@ class Retention:
         # A fast clock hides items early, but they return with the right time.
         now = self._env.now() - max(self._clock_off() or 0, 0)
         expired = await self._in_batches(lambda db: remove_expired(db, now=now, limit=_BATCH).records)
-        known, room = self._people.view.known, self._max_disk() // STRANGERS_SHARE
-        await self._env.store.write(partial(expire_copies, known=known, now=now, room=room))
+        view, room = self._people.view, self._max_disk() // STRANGERS_SHARE
+        await self._env.store.write(
+            partial(expire_copies, known=view.known, leads=view.leads, now=now, room=room)
+        )
         marks = await self._env.store.read(bytes_of_marks)
         await self._trim(marks)
         gone = await self._forget_strangers(marks, now)
@@ -151,11 +156,14 @@ class Retention:
     async def _forget_strangers(self, marks: Mapping[AuthorId, int], now: int) -> int:
         view, online = self._people.view, self._online()
         ceiling = self._max_disk() // STRANGERS_SHARE
-        found = await self._env.store.read(
-            lambda db: strangers(
-                db, view.neighbours | view.writers | view.blocked | acquaintances(db, view.me), marks
-            )
-        )
+        if view.leads:
+            ceiling -= leads_room(self._max_disk())
+
+        def find(db: sqlite3.Connection) -> list[Stranger]:
+            known = view.neighbours | view.writers | view.blocked | acquaintances(db, view.me)
+            return strangers(db, known, marks, without=view.leads)
+
+        found = await self._env.store.read(find)
         held = sum(stranger.bytes for stranger in found)
         oldest = now - STRANGER_UNSEEN_MS
         gone = 0
@@ -208,6 +216,10 @@ class Retention:
         for distance in sorted(by_distance, reverse=True):
             for author in by_distance[distance]:
                 await self._env.store.write(partial(halve_records, author=author))
+            if leads := view.leads.keys() & by_distance[distance]:
+                await self._env.store.write(
+                    partial(lead_quota(view, self._max_disk()).note_cuts, authors=leads)
+                )
             if (await self._usage()).others + size <= self._max_disk():
                 return
         for _ in range(_MOST_HALVINGS):

@@ -55,6 +55,7 @@ from pknd.network.reach.service import Reach
 from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import Taken
+from pknd.network.sync.leads import LeadKeeper
 from pknd.network.sync.service import Sync
 from pknd.social.circles.roles import Roles
 from pknd.social.circles.service import NamedCircles
@@ -93,6 +94,7 @@ class NetworkWing:
         self.conduct = Conduct(env, self.late_writes.begin)
         self.clocks = Clocks(env, people, channel)
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
+        self.leads = LeadKeeper(env, people, sync)
         self.changes = changes = ChangeExchange(env, people, channel)
         self.blocks = BlockProvider(env, sync.may_see)
         self.receipts = Receipts(env, people, sync.may_see)
@@ -209,6 +211,7 @@ class NetworkWing:
         storage.config_changed.add(self._config_changed)
         self.loops: dict[str, Loop] = {
             "sync": self.sync.run,
+            "leads": self.leads.run,
             "remember": self.recovery_writer.run,
             "fetch": self.fetcher.run,
             "dial": self.dialer.run,
@@ -380,6 +383,7 @@ class NetworkWing:
             self._last_reach = config.reach
             await self.directory.recall()
         await self.sync.use_room()
+        await self.sync.fit_leads()
         await self.reach.consent_changed()
 
 

@@ -33,7 +33,16 @@ class SocialWing:
 
     def __init__(self, storage: StorageWing) -> None:
         env, config = storage.env, storage.config
-        self.people = people = People(env, max_disk=storage.max_disk)
+        self.people = people = People(
+            env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads
+        )
         self.recovery = Recovery(env, storage.home.keys, people)
         self.settings = UserSettings(config, people)
-        config.worked_out = lambda key: people.view.names.get(env.keys.author) if key == "name" else None
+        config.worked_out = self._worked_out
+
+    def _worked_out(self, key: str) -> str | None:
+        """Give the value that holds for a setting which is not set."""
+        view = self.people.view
+        if key == "give_leads":
+            return "true" if view.leads_by_default else "false"
+        return view.names.get(view.me) if key == "name" else None

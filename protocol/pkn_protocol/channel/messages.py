@@ -118,6 +118,17 @@ class Want:
     """The sender has friends or colleagues whom this want does not name."""
 
 
+MAX_LEADS = 1024
+"""Friends that one person names to a partner."""
+
+
+@value_class
+class Leads:
+    """The sender's friends who have public items. The receiver may want them from the sender."""
+
+    authors: tuple[AuthorId, ...]
+
+
 @value_class
 class Circles:
     """Proofs of membership, one a circle's epoch, in random order."""
@@ -783,6 +794,7 @@ Message: TypeAlias = (
     | Ping
     | Pong
     | Want
+    | Leads
     | Circles
     | Compare
     | Same

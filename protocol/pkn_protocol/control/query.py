@@ -59,6 +59,8 @@ class QueryRequest:
     dated_from: str | None = None
     dated_until: str | None = None
     """The first and last year, month or day, such as 2019-03. An item without a date counts by its time."""
+    leads: bool = True
+    """Search the local summaries of friends' friends too."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -78,6 +78,28 @@ class OpenDefault:
     text: str
 
 
+GIVE_LEADS = "give_leads"
+"""The setting by which the user names their friends to friends and colleagues."""
+PARTNERS_LEARN = (
+    "Your friends, and your colleagues in small teams, then learn which of your friends publish. "
+    "They keep those people's public summaries, and so find them while you are offline."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class LeadsState:
+    """The `summaries` that are kept of so many `people`, who are friends of friends or of colleagues.
+
+    They do not count among the `items`, `records` and `authors` of the status. `gives`: the user names their
+    own friends in turn; null until they have answered. `is_default`: they have not chosen that themselves.
+    """
+
+    summaries: int
+    people: int
+    gives: bool | None
+    is_default: bool
+
+
 @dataclass(frozen=True, slots=True)
 class Alerts:
     alerts: tuple[Alert, ...]
@@ -138,6 +160,7 @@ class Status:
     undelivered: tuple[Undelivered, ...] = ()
     last_heard: tuple[LastHeard, ...] = ()
     defaults: tuple[OpenDefault, ...] = ()
+    leads: LeadsState | None = None
 
 
 @dataclass(frozen=True, slots=True)

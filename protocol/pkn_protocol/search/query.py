@@ -381,3 +381,12 @@ def _terms(
             exact = frozenset(map(stem_hash, word.exact))
             found.append(Term(word.word, exact, exact))
     return tuple(found)
+
+
+def has_phrase(text: str) -> bool:
+    """Tell whether a query has a phrase, wanted or excluded. One that cannot be parsed has none."""
+    try:
+        query = parse_query(text, ())
+    except BadQuery:
+        return False
+    return bool(query.phrases or query.excluded_phrases)

@@ -31,8 +31,9 @@ MOST_REFUSED = 4096
 
 def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = None) -> Wanted:
     """Oneself, the peer itself, from those within the horizon everybody within it, and from a member of an
-    open circle all its present and former members."""
-    authors = {horizon.me, author}
+    open circle all its present and former members. From a partner, the leads that either has named."""
+    partners = horizon.partners
+    authors = {horizon.me, author, *partners.lists.get(author, ()), *partners.named_to(author)}
     if author in horizon.distances:
         authors |= horizon.distances.keys()
     shared = (one for one in (circles or {}).values() if one.open and one.may_include(author))

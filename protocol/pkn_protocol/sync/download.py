@@ -140,6 +140,11 @@ class Download:
             self._arrivals.put(self._orphans.try_again(), How.PUSHED, ordered=True)
             self._store_next()
 
+    def horizon_changed(self) -> None:
+        """Stop fetching authors who are no longer wanted. The fetches of a paused author are finished."""
+        if not self._queue.idle:
+            self._queue.drop_unwanted(self._agreement.wanted.keys() | self._shared.horizon.paused)
+
     def timer(self, now: int) -> None:
         for number in self._queue.overdue(now):
             self._queue.failed(number)

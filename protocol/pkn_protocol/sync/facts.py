@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 from functools import cached_property
+from itertools import chain
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.channel.errors import ChannelError
@@ -12,6 +13,7 @@ from pkn_protocol.reconciliation.rows import RowSum, SumTable
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.sync.wants import Floor, PairKey
+from pkn_protocol.trust.leads import Partners
 from pkn_protocol.values import dataclass, value_class
 
 ConnectionId: TypeAlias = int
@@ -52,10 +54,16 @@ class Horizon:
     blocked: frozenset[AuthorId] = frozenset()
     floors: Mapping[AuthorId, Floor] = field(default_factory=dict)
     paused: frozenset[AuthorId] = frozenset()
+    partners: Partners = field(default_factory=Partners)
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
-        """Return authors who may have lost records, by leaving the horizon, a block or a new floor."""
+        """Return authors who may have lost records, by leaving the horizon or a list, a block or a floor."""
+        lists = self.partners.lists
+        unlisted = (
+            leads.difference(lists.get(partner, ())) for partner, leads in before.partners.lists.items()
+        )
         return {
+            *chain.from_iterable(unlisted),
             *(before.distances.keys() - self.distances.keys()),
             *(self.blocked - before.blocked),
             *(author for author, floor in self.floors.items() if before.floors.get(author) != floor),

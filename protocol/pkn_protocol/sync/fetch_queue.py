@@ -188,6 +188,11 @@ class FetchQueue:
         self._queue = deque(entry for _, entry in found)
         self._queued = sum(len(entry.names) for entry in self._queue)
 
+    def drop_unwanted(self, wanted: Collection[AuthorId]) -> None:
+        """Take other authors out of the queue. Thousands of refused records would end the connection."""
+        self._queue = deque(entry for entry in self._queue if entry.author in wanted)
+        self._queued = sum(len(entry.names) - entry.at for entry in self._queue)
+
     def next_fetch(self, number: int, now: int, most: int) -> Fetch | None:
         """Return a request for up to `most` records, or None if enough are open or none is needed."""
         if len(self._under_way) >= MOST_REQUESTS or most <= 0:

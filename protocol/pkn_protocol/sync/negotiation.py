@@ -1,4 +1,4 @@
-"""Exchange of wants and circle proofs, with retransmission."""
+"""Exchange of wants, leads and circle proofs, with retransmission."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import field
 
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.channel.messages import Circles as CirclesShown
-from pkn_protocol.channel.messages import Want
+from pkn_protocol.channel.messages import Leads, Want
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import Agreement, wanted_from
 from pkn_protocol.sync.comparisons import Comparisons
@@ -36,10 +36,11 @@ class Shared:
     _near: tuple[Horizon, Wanted] | None = None
 
     def wanted_from(self, author: AuthorId) -> Wanted:
-        """Return the authors wanted from a peer. Near peers outside open circles share one mapping."""
+        """Return the authors wanted from a peer. Near peers without circles or leads share one mapping."""
         horizon = self.horizon
         in_circle = any(one.open and one.may_include(author) for one in self.circles.values())
-        if in_circle or author not in horizon.distances or author in horizon.blocked:
+        is_near = author in horizon.distances and author not in horizon.blocked
+        if in_circle or not is_near or author in horizon.partners.lists:
             return wanted_from(horizon, author, self.circles)
         if self._near is None or self._near[0] is not horizon:
             self._near = horizon, wanted_from(horizon, author)
@@ -70,6 +71,7 @@ class Negotiation:
         self._want_until = 0
         self._tell_again_at = 0
         self._prove_at: int | None = None
+        self._named: tuple[AuthorId, ...] = ()
 
     def start(self, now: int) -> None:
         """Send this side's proofs and want."""
@@ -127,6 +129,11 @@ class Negotiation:
         return min((time for time in (want, again, self._prove_at) if time is not None), default=None)
 
     def _tell_wants(self) -> None:
+        # The leads go first: a first want without them means that there are none.
+        named = self._shared.horizon.partners.named_to(self._author)
+        if named != self._named:
+            self._named = named
+            self._out.send(Leads(named))
         wanted = self._shared.wanted_from(self._author)
         messages = self._agreement.tell(wanted, knows_others=self._shared.knows_others(self._author, wanted))
         if messages:

@@ -112,7 +112,7 @@ class SyncNode:
             session.rows_changed(changes, version)
 
     def horizon_changed(self, horizon: Horizon, now: int) -> list[Effect]:
-        """Take new trust, vouches, blocks or floors."""
+        """Take new trust, vouches, leads, blocks or floors."""
         self._shared.claims.forget(horizon.less_kept_than(self._shared.horizon))
         # Records below a floor that is gone were fetched in vain.
         self._shared.claims.forget(self._shared.horizon.floors.keys() - horizon.floors.keys())
@@ -222,11 +222,14 @@ class SyncNode:
         how = How.FETCHED if session is None else session.how(number)
         near, circles = self._shared.horizon.distances, self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
-        # Records of strangers are not relayed.
+        lists = self._shared.horizon.partners.lists.values()
+        # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
         relayed = [
             record
             for record in outcome.added
-            if record.author in near or (record.scope in circles and circles[record.scope].open)
+            if record.author in near
+            or (record.scope in circles and circles[record.scope].open)
+            or any(record.author in leads for leads in lists)
         ]
         if relayed:
             self._spread(self._spreading.fresh(relayed, conn, how, now), now)

@@ -145,7 +145,8 @@ class Session:
             case m.Refused(ids):
                 self._asked += 1
                 self.out.put(e.Place(self.conn, self.out.number(), ids))
-            case m.Unsupported():
+            case m.Leads() | m.Unsupported():
+                # The owner stores leads, and then changes the horizon.
                 pass
             case _ if isinstance(message, COMPARISON_MESSAGES):
                 self._comparisons.receive(message, now)
@@ -199,6 +200,7 @@ class Session:
     def horizon_changed(self, now: int) -> None:
         if not self._is_blocked():
             self._negotiation.horizon_changed()
+            self._download.horizon_changed()
             self._go_on(now)
 
     def circles_changed(self, now: int) -> None:

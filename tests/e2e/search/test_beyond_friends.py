@@ -47,7 +47,7 @@ def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):
     carla.pkn("watch", "autoclave", "--save", "machines")
     publish_with_picture(dora, tmp_path)
     assert "~Dora (claimed) · through Carla" in anna.run("query", "autoclave", "--timeout", "30").stdout
-    assert not anna.files_with(b"Autoclave") and not carla.files_with(b"Autoclave")
+    assert not anna.files_with(b"Autoclave") and not carla.files_with(b"Rinse")
     note = opened(anna)
     assert (note["text"], note["author_name"], note["through"]) == (LONG, "Dora", "Carla")
     for person in anna, dora:
@@ -236,9 +236,9 @@ def test_passers_by_come_last_but_a_friends_supply_does_not(chain, tmp_path):
 
 @slow
 def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chromium, tmp_path):
-    anna, _, bea, _ = chain
+    anna, _, _, dora = chain
     anna.publish("# Rota\n\nThe autoclave is free on Friday.\n")
-    publish_with_picture(bea, tmp_path)
+    publish_with_picture(dora, tmp_path)
     visit, held_back = Visit(chromium, anna), []
     page = visit.page
     page.route("**/*wait=usual*", lambda route: held_back.append(route))

@@ -5,6 +5,7 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import expect
 
+from tests.support.chain import without_leads
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
@@ -72,6 +73,7 @@ def test_the_switch_a_role_and_a_removal_decide_who_gets_the_words(people, tmp_p
     arne, carla, bea, dora = people
     befriend(carla, bea)
     befriend(arne, dora)
+    without_leads(arne)
     bea.publish(NOTE, "--to", "public")
     dora.publish("# Lathe\n", "--to", "public")
     assert search(carla, "lathe")["asked"] == ["Arne", "Bea"]
@@ -106,6 +108,7 @@ def test_a_member_who_never_joined_is_asked_once_in_the_browser(people, chromium
     arne, carla, bea, dora = people
     befriend(carla, bea)
     befriend(arne, dora)
+    without_leads(arne)
     carla.pkn("team", "add", "aero", "Bea")
     dora.publish(NOTE, "--to", "public")
     bea.connect(arne)

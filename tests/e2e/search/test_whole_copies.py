@@ -8,7 +8,7 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import parse_cid
 from pknd.network.channel.fetching import fetch_records
-from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
+from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish, without_leads  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.page import browser_of
@@ -57,6 +57,7 @@ def pass_a_month(people):
 
 def test_an_authors_marks_and_comments_come_change_and_leave(chain):
     anna, carla, bea, dora = chain
+    without_leads(bea)
     item = publish(dora)
     remark = do(dora, "comment", item, "Wear mittens.")
     do(dora, "edit", item, "--append", "Rinse.")
@@ -95,7 +96,8 @@ def test_a_question_comes_with_its_answers_which_no_stranger_gets(chain):
 
 
 def test_a_warning_is_not_crowded_out(chain):
-    anna, _, bea, _ = chain
+    anna, carla, bea, _ = chain
+    without_leads(carla)
     item = publish(bea)
     bea.pkn("comment", item, "--out-of-date", "Stop.")
     for number in range(10):
@@ -186,8 +188,11 @@ def test_a_shared_item_arrives_unasked_and_stays(chain, is_passer_by):
     assert listed(anna) == []
 
 
-def test_links_in_a_friends_texts_open_through_her(chain):
+@pytest.mark.parametrize("has_leads", [False, True])
+def test_links_in_a_friends_texts_open_through_her(chain, has_leads):
     anna, carla, bea, _ = chain
+    if not has_leads:
+        without_leads(carla)
     kettle, oven, mixer, fridge, unlinked = (
         publish(bea, f"# {word}\n\nClean it.\n") for word in ("Kettle", "Oven", "Mixer", "Fridge", "Sink")
     )
@@ -199,7 +204,8 @@ def test_links_in_a_friends_texts_open_through_her(chain):
     assert anna.pkn("show", note)["targets"]["[[Kettle]]"] == kettle
     assert set(listed(anna)) == {"Kitchen", "Oven", "Mixer"}
     assert all("Clean it" in anna.pkn("show", item[7:17])["text"] for item in (kettle, fridge))
-    assert all("nothing matches" in anna.run("show", item).stderr for item in (sealed, unlinked))
+    assert "nothing matches" in anna.run("show", sealed).stderr
+    assert ("nothing matches" in anna.run("show", unlinked).stderr) != has_leads
     assert not anna.files_with(b"xyzzy")
 
 

@@ -27,9 +27,10 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import bytes_used, is_complete
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.lookup import Held, decoded, get
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of, is_shared
+from pknd.storage.store.social.leads import is_hidden_lead
 
 _ERRANDS_AN_HOUR = 3600
 """Requests of one person that this machine passes on. A page with its pictures may take dozens."""
@@ -68,7 +69,9 @@ class GoBetween:
     def _amend(
         self, asker: AuthorId, devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
     ) -> list[bytes]:
-        """Add a forwarded hit or an author's name for a friend, and keep a copy back from others."""
+        """Add a forwarded hit or an author's name for a friend. Keep copies and leads from others."""
+        if blocks and self._is_kept_back(db, asker, decoded(blocks[-1])):
+            return []
         view, held = self._people.view, get(db, cid) if blocks else None
         if held and (held.record.is_item or held.record.kind == "comment"):
             copy = copy_of(db, held.record.item_id)
@@ -83,6 +86,14 @@ class GoBetween:
             )
             return [*about, hit.record.block]
         return blocks
+
+    def _is_kept_back(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
+        """Tell whether a record would show a stranger whom the user's partners know."""
+        view, author = self._people.view, record.author
+        if asker in view.neighbours or asker == author:
+            return False
+        is_lead = author in view.leads or is_hidden_lead(db, author)
+        return is_lead and not is_shared(db, record.item_id, in_public=True)
 
     async def _answer(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         read, onward = self._env.store.read, replace(through, steps=through.steps - 1)
@@ -142,10 +153,13 @@ class GoBetween:
         if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
             return []
         authors = view.neighbours if asker in view.neighbours else view.near
+        if (current := current_version(db, item)) and current.record.author in view.leads:
+            authors |= {current.record.author}
         records = item_records(db, item, authors)
         if whole and records and records[0].is_item:
             records += state_records(db, records[0], authors)
-        return list({record.id: record for record in records if record.author not in view.blocked}.values())
+        given = {record.id: record for record in records if record.author not in view.blocked}
+        return [record for record in given.values() if not self._is_kept_back(db, asker, record)]
 
     def _reply(self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         """Give an item and those that it links, as far as one message holds them."""

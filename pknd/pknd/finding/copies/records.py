@@ -14,6 +14,7 @@ from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
+from pkn_protocol.trust.leads import LEADS_BYTES
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, STRANGER_BYTES, Caps
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.social.trust.view import PeopleView
@@ -21,6 +22,7 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.audience_changes import notice_of
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
+from pknd.storage.store.records.floors import without_floors
 from pknd.storage.store.records.lookup import Held, current, decoded, travelling, versions
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import current_version, owner_of, state_of
@@ -28,12 +30,14 @@ from pknd.storage.store.records.supplied import (
     CONFIRMED_MS,
     Copy,
     copy_of,
+    is_of_lead,
     is_shared,
     put_copy,
     supplied_records,
 )
 from pknd.storage.store.records.version_list import writers_of
 from pknd.storage.store.records.versions import refresh_item
+from pknd.storage.store.social.leads import is_hidden_lead
 
 _PUBLIC = "SELECT block FROM record WHERE +wire AND +scope = x'' AND"
 _MOST_OF_KIND = 32
@@ -62,6 +66,14 @@ def is_synced(db: sqlite3.Connection, version: Record, view: PeopleView) -> bool
     """Tell whether sync keeps an item current. A neighbour's edit of a far page does not make it so."""
     owner = owner_of(db, version.item_id) or (None if version.kind == "page" else version.author)
     return owner in view.neighbours
+
+
+def lead_copy(db: sqlite3.Connection, version: Record, view: PeopleView, now: int) -> Copy | None:
+    """Describe a lead's item as an unopened copy. The first reply of a partner then names the device."""
+    partners = view.leads.get(version.author)
+    if not partners or version.audience or is_synced(db, version, view):
+        return None
+    return Copy(version.item_id, version.author, partners[0], DeviceId(b""), now, opened=False)
 
 
 def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId]) -> list[Record]:
@@ -152,12 +164,18 @@ def belonging(records: Sequence[Record], item: Cid, held: Record | None, source:
 
 def store_strangers(db: sqlite3.Connection, records: Sequence[Record], view: PeopleView, now: int) -> None:
     """Store verified records that sync does not bring, within a stranger's caps."""
-    check = CapCheck(
-        db, lambda author: Caps(SMALL_CAP_BYTES, None if author in view.known else STRANGER_BYTES)
-    )
+
+    def caps(author: AuthorId) -> Caps:
+        if author in view.known:
+            return Caps(SMALL_CAP_BYTES)
+        # The summaries that sync brings of a lead must leave room for copies.
+        return Caps(SMALL_CAP_BYTES, STRANGER_BYTES + (LEADS_BYTES if author in view.leads else 0))
+
+    check = CapCheck(db, caps)
     ordered = sorted(records, key=lambda one: (one.kind != "device", one.is_item))
     admitted = [Arrival(one) for one in ordered if one.author not in view.blocked and check.admits(one)]
-    ingest_many(db, admitted, now=now, near=view.near)
+    with without_floors(db, view.leads.keys() & {record.author for record in ordered}):
+        ingest_many(db, admitted, now=now, near=view.near)
 
 
 def is_news(
@@ -220,6 +238,7 @@ def _store_copy(
     gone = [held for held in absent if held.record.author not in view.known and len(stored) > len(before)]
     if source.is_whole:
         gone += [held for held in _supplied(db, item, view) if held.record.id not in given]
+    gone = [held for held in gone if not is_of_lead(db, held.record, view.leads)]
     # Erasure reads the whole database and renews the backups, which is too much for each edit.
     edited = {held.rowid for held in absent if held.head and len(stored) > len(before)}
     remove_records(db, [held.rowid for held in gone if held.rowid in edited])
@@ -227,7 +246,8 @@ def _store_copy(
     kept = [] if source.is_whole else [held.record for held in supplied_records(db, item)]
     ids = _far_ids([*state, *kept] if source.is_trusted or vouched else kept, view)
     latest = max(source.confirmed, min(now, copy.confirmed) if copy else 0)
-    opened = source.is_opened or (copy.opened if copy else bool(before))
+    was_listed = any(not is_hidden_lead(db, held.record.author) for held in before)
+    opened = source.is_opened or (copy.opened if copy else was_listed)
     lapsed = latest <= now - CONFIRMED_MS and not is_shared(db, item)
     way = vouched if vouched and not source.is_trusted else source
     put_copy(db, Copy(item, author, way.supplier, way.device, latest, opened, lapsed, ids))
@@ -260,6 +280,7 @@ def _ended_records(db: sqlite3.Connection, item: Cid, source: Source, view: Peop
     spared = (view.known - {source.supplier}) | {view.me}
     pages = [held for held in versions(db, item) if held.record.kind == "page" and not held.scope]
     ended = _supplied(db, item, view) + [held for held in pages if held.record.author not in spared]
+    ended = [held for held in ended if not is_of_lead(db, held.record, view.leads)]
     return ended if source.is_trusted else []
 
 

@@ -21,7 +21,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, did_key, is_record_cid
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.finding.copies.records import Source, belonging, is_news, store_copies, store_strangers
+from pknd.finding.copies.records import Source, belonging, is_news, lead_copy, store_copies, store_strangers
 from pknd.finding.copies.suppliers import (
     Wanted,
     missing_shares,
@@ -45,9 +45,9 @@ from pknd.social.trust.references import short_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import travelling
+from pknd.storage.store.records.lookup import travelling, versions
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened
+from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
 
 CARRIED_BYTES = 32 * 1024 * 1024
 """The largest content that a go-between fetches for somebody."""
@@ -114,11 +114,12 @@ class Copies:
             item, is_version = record.item_id, record.item is not None and low <= record.id <= high
             is_due = is_read or hits or (is_download and not is_version)
             update = wanted_update(db, item, view) if is_due else None
-            return copy_of(db, item), update, wanted_links(db, item, view) if is_read else []
+            copy = copy_of(db, item) or lead_copy(db, record, view, self._env.now())
+            return copy, update, wanted_links(db, item, view) if is_read else []
 
         copy, wanted, links = await self._env.store.read(find)
         if copy and not copy.opened:
-            await self._env.store.write(partial(mark_opened, item=copy.item))
+            await self._env.store.write(partial(_open_copy, copy=copy))
         if is_local:
             return
         if wanted:
@@ -218,9 +219,15 @@ class Copies:
         if (old := await read(partial(current_version, item=item))) is None:
             await self._bring(wanted, is_opened=True, is_patient=True)
             return
-        was_readable = await read(
-            lambda db: (not (copy := copy_of(db, item)) or copy.opened) and is_complete(db, old.rowid)
-        )
+
+        def is_readable(db: sqlite3.Connection) -> bool:
+            if (copy := copy_of(db, item)) and not copy.opened:
+                return False
+            # Sync brings a lead's next version without its text.
+            known = versions(db, item) if old.record.author in self._people.view.leads else [old]
+            return any(is_complete(db, version.rowid) for version in known)
+
+        was_readable = await read(is_readable)
         await self.update(item)
         wording = (await read(partial(state_of, item=item))).wording
         ids = (*wording.merged, *wording.awaited) if was_readable else ()
@@ -278,9 +285,9 @@ class Copies:
         return found[:_MOST_ASKED]
 
     def _next_peer(self, record: Record, copy: Copy | None, asker: AuthorId | None) -> Connection | None:
-        """Choose the author, or else the supplier, or else the nearest friend who syncs the author."""
+        """Choose the author, the supplier, a partner who named the author, or a friend who syncs them."""
         view, author = self._people.view, record.author
-        order = [author, copy.supplier if copy else view.introducers.get(author)]
+        order = [author, copy.supplier if copy else view.introducers.get(author), *view.leads.get(author, ())]
         fitting = [
             one
             for device, one in self._network.connections.items()
@@ -305,3 +312,9 @@ class Copies:
             await store.write(lambda db: store_copies(db, item, records, source, view, now))
             if not are_held:
                 await self._people.refresh()
+
+
+def _open_copy(db: sqlite3.Connection, copy: Copy) -> None:
+    if copy_of(db, copy.item) is None:
+        put_copy(db, copy)
+    mark_opened(db, copy.item)

@@ -39,6 +39,7 @@ def wanted_update(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Wanted
     if held is None or held.record.audience or is_synced(db, held.record, view):
         return None
     people = [copy.supplier, copy.author] if (copy := copy_of(db, item)) else []
+    people += view.leads.get(held.record.author, ())
     if held.record.kind == "page":
         people += [writer for writer in writers_of(db, item) if writer in view.neighbours]
     people += [share.people[0] for share in wanted_shares(db, "item = ?", item)]

@@ -36,6 +36,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import Filter, Held, get
 from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
@@ -85,7 +86,12 @@ class Discovering:
                 people = view.neighbours - {view.me} if readers is None else readers
                 wanted, lang = Filter(now=self._env.now()), self._config.config.lang
                 hits = answering_notes(
-                    db, request.query, lang, wanted, lambda note: bool(people & _writers(db, note, view))
+                    db,
+                    self._index(db),
+                    request.query,
+                    lang,
+                    wanted,
+                    lambda note: bool(people & _writers(db, note, view)),
                 )
                 return hits, ()
             # A correction may be a word of a private note.
@@ -118,7 +124,9 @@ class Discovering:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
-            found = solved_like(db, request.question, self._config.config.lang, self._env.now(), view)
+            found = solved_like(
+                db, self._index(db), request.question, self._config.config.lang, self._env.now(), view
+            )
             return Related(tuple(summary_of(db, held, view, holders) for held in found))
 
         return await self._env.store.read(work)
@@ -201,8 +209,13 @@ class Discovering:
         if not people:
             return []
         wanted = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
-        hits = answering_notes(db, item.title, analysed_as(item), wanted, lambda note: bool(version_of(note)))
+        hits = answering_notes(
+            db, self._index(db), item.title, analysed_as(item), wanted, lambda note: bool(version_of(note))
+        )
         return [version for hit in hits if (version := version_of(hit.held))]
+
+    def _index(self, db: sqlite3.Connection) -> IndexReader:
+        return self._matchers.without_leads.index(db, self._people.view)
 
     def _matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
         return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))

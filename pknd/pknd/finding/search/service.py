@@ -18,7 +18,7 @@ from pknd.base.services import QueryUpdate
 from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import told_statistics
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, Matchers
-from pknd.finding.search.matching.query_filters import interpret_request
+from pknd.finding.search.matching.query_filters import interpret_request, may_find_leads
 from pknd.finding.search.matching.texts import Texts, once_read
 from pknd.finding.search.matching.unread_documents import has_unread
 from pknd.finding.search.meaning.service import Meaning
@@ -179,7 +179,8 @@ class Queries:
             return len(groups) >= request.limit or len(found.held) < limit or limit >= MAX_MATCHES
 
         def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
-            matcher = self._matchers.for_user(db, view, self._config.config, text_of)
+            leads = may_find_leads(db, view, request, self._env.now(), self._recent.names)
+            matcher = self._matchers.for_user(db, view, self._config.config, text_of, leads=leads)
             understood, wanted = interpret_request(
                 matcher, view, request, self._env.now(), self._recent.names
             )

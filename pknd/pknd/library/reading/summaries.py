@@ -57,6 +57,8 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
     wording = state.wording if state.is_current(record.id) else wording_of(record)
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
+    partners = () if record.audience else view.leads.get(record.author, ())
+    supplier = copy.supplier if copy else next(iter(partners), None)
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
@@ -86,7 +88,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
         colleague=view.steps.get(record.author) == 1 and record.author not in view.trusted,
-        through=supplier_name(view, copy.supplier) if copy else None,
+        through=supplier_name(view, supplier) if supplier else None,
         unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
 

@@ -277,9 +277,7 @@ class Fetcher:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
         if held.record.author not in self._people.view.known:
-            item = held.record.item_id
-            copy = await self._env.store.read(lambda db: None if is_shared(db, item) else copy_of(db, item))
-            download.only_from = (copy.supplier, held.record.author) if copy else ()
+            download.only_from = await self._env.store.read(partial(self._suppliers, record=held.record))
         try:
             # A connected author is the quicker way. Any other may be asleep for days.
             from_mailbox, is_connected = self.from_mailbox, held.record.author in self._network.authors()
@@ -298,6 +296,13 @@ class Fetcher:
         except ItemGone:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
+
+    def _suppliers(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
+        """Name the only people to ask for a far content. For a shared item, anybody may be asked."""
+        people = self._people.view.leads.get(record.author, ())
+        if copy := copy_of(db, record.item_id):
+            people += (copy.supplier,)
+        return (*people, record.author) if people and not is_shared(db, record.item_id) else ()
 
     async def _limits(self) -> dict[AuthorId, int]:
         """Return the size up to which each author's contents are fetched unasked."""

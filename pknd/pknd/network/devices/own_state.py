@@ -29,7 +29,7 @@ from pknd.storage.store.social.teams import (
     circle_people,
 )
 
-_SAFE_CONFIG = {"default_audience": b"private"}
+_SAFE_CONFIG = {"default_audience": b"private", "give_leads": b"false"}
 """Values in place of a thief's. Other settings go back to their defaults."""
 _UNKNOWN_AGE = 0
 

@@ -24,7 +24,7 @@ from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, SKIPPED, TEAM_OF_TWO
+from pknd.storage.store.settings import ASKS_TEAM, CIRCLE_CHOICE, LEADS_BY_DEFAULT, SKIPPED, TEAM_OF_TWO
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -172,6 +172,16 @@ def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
         setting.remove(db)
     else:
         setting.put(db, True)
+
+
+def _read_leads(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {"default": b"on"} if LEADS_BY_DEFAULT.exists(db) else {}
+
+
+def _write_leads(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    if (name, value) != ("default", b"on"):
+        raise ValueError("not a default for leads")
+    LEADS_BY_DEFAULT.put(db, b"")
 
 
 def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -358,6 +368,7 @@ TOPICS: Mapping[str, Topic] = {
     "searches": Topic(_read_searches, _write_searches),
     "pair": Topic(_read_pairs, _write_pair),
     "skipped": Topic(_read_skipped, _write_skipped, can_unset=True),
+    "leads": Topic(_read_leads, _write_leads),
     "continued": Topic(_read_roots, _write_root, can_unset=True),
     "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),

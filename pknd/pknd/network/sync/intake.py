@@ -39,6 +39,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.circle_quota import CircleQuota
 from pknd.storage.store.records.ingest import Status, scope_of
+from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.refusals import DROPPED
 from pknd.storage.store.records.relayed import opened
@@ -97,6 +98,7 @@ class Intake:
         quota: Callable[[AuthorId], Quota | None],
         caps: Callable[[AuthorId], Caps | None] = lambda author: None,
         circle_quota: Callable[[], CircleQuota] = lambda: CircleQuota((), {}, 0),
+        lead_quota: Callable[[], LeadQuota] = LeadQuota,
     ) -> None:
         self._env = env
         self._epochs = epochs
@@ -104,6 +106,7 @@ class Intake:
         self._quota = quota
         self._caps = caps
         self._circle_quota = circle_quota
+        self._lead_quota = lead_quota
         self._signatures = Signatures()
         self._decoding = threading.Lock()
 
@@ -189,6 +192,9 @@ class Intake:
             for author in {one.record.author for one in checked}:
                 self._keep_quota(db, author)
             self._circle_quota().keep(db)
+            lead_quota = self._lead_quota()
+            if any(record.author in lead_quota.leads for record in taken.added):
+                taken.people_changed |= lead_quota.keep(db)
 
         await self._env.store.write(work, large=len(checked) > MOST_FETCHED)
 

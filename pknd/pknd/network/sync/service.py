@@ -23,6 +23,7 @@ from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress, Stored
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
+from pkn_protocol.trust.leads import Partners
 from pknd.base import log
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Tasks, kept_up, note_failure
@@ -55,6 +56,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import COPY_SCOPE
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors
+from pknd.storage.store.records.lead_quota import lift_cuts
 from pknd.storage.store.records.row_feed import RowNews
 from pknd.storage.store.social.acquaintances import note_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
@@ -85,6 +87,7 @@ class Sync:
         self._grants = GrantKeeper(env, people, self.shares.caps)
         self._epochs: dict[bytes, Epoch] = {}
         self._floors: Mapping[AuthorId, Floor] = {}
+        self._partners = Partners()
         self._numbers = itertools.count(1)
         self._by_connection: dict[Connection, SyncPeer] = {}
         self._served: dict[int, SyncPeer] = {}
@@ -106,6 +109,7 @@ class Sync:
             quota=self.shares.quota,
             caps=self.shares.caps,
             circle_quota=self.shares.circle_quota,
+            lead_quota=self.shares.lead_quota,
         )
 
     async def start(self) -> None:
@@ -238,7 +242,10 @@ class Sync:
         return frozenset(a for a in self._people.view.near if self._node.brings(peer.conn, a))
 
     def knows_others(self, connection: Connection) -> bool:
-        """Tell whether a peer wants authors whom this machine does not, or has not said yet."""
+        """Tell whether a peer has leads, wants authors whom this machine does not, or has not said yet."""
+        view = self._people.view
+        if not view.neighbours.issuperset(view.partners.lists.get(connection.peer.author, ())):
+            return True
         peer = self.peers().get(connection.peer.device)
         return peer is None or self._node.wants_others(peer.conn)
 
@@ -301,6 +308,7 @@ class Sync:
         """Trust or vouches are others than before."""
         self.shares.strangers.forget(self._people.view.distances.keys())
         try:
+            await self._lift_lead_cuts()
             await self._env.store.write(self.shares.lift_floors)
         except DiskFull as error:
             # There is no room for what was left out either; the next change of people looks at them again.
@@ -312,6 +320,31 @@ class Sync:
         """Want the records again that were cut off in circles, if there is room now."""
         if bool(self._floors) and await self._env.store.read(self.shares.has_gained_room):
             await self.people_changed()
+
+    async def follow_leads(self) -> None:
+        """Name and want the leads of the current view."""
+        before, partners = self._partners, self._people.view.partners
+        if partners != before:
+            await self._refresh()
+        if partners.lists != before.lists:
+            await self.fit_leads()
+
+    async def fit_leads(self) -> None:
+        """Fit the records of leads to their room, after it or their lists have changed."""
+        quota = self.shares.lead_quota()
+        try:
+            is_left_out = await self._env.store.write(quota.keep) if quota.leads else False
+            if is_left_out:
+                await self._people.refresh()
+            await self._lift_lead_cuts()
+        except DiskFull as error:
+            # No record can be stored either; the next batch keeps the quota.
+            log.failure("sync.leads_not_fitted", error)
+
+    async def _lift_lead_cuts(self) -> None:
+        if authors := await self._env.store.read(self.shares.lead_quota().liftable):
+            await self._env.store.write(partial(lift_cuts, authors=authors))
+            await self._people.refresh()
 
     def _begin(self, peer: SyncPeer) -> None:
         connection = peer.connection.peer
@@ -506,8 +539,9 @@ class Sync:
             await kept_up("trust", partial(self._note_people, Taken(people_changed=True)))
 
     def _note_removals(self, records: Sequence[Record]) -> None:
+        view = self._people.view
         robbed = {one.author for one in records if isinstance(one.body, DeviceRetraction)}
-        if robbed and not robbed.isdisjoint(self._people.view.neighbours):
+        if any(author in view.neighbours or author in view.leads for author in robbed):
             self._do(self._node.device_removed(robbed, self._env.now()))
 
     def _note_sealed(self, records: Sequence[Record]) -> None:
@@ -586,7 +620,10 @@ class Sync:
         self._shut_out(circles)
         self._do(self._node.circles_changed(circles, now))
         self.shares.end_pauses()
-        horizon = Horizon(view.me, view.distances, view.blocked, self._floors, self.shares.paused)
+        self._partners = view.partners
+        horizon = Horizon(
+            view.me, view.distances, view.blocked, self._floors, self.shares.paused, view.partners
+        )
         self._do(self._node.horizon_changed(horizon, now))
 
     def _shut_out(self, circles: Circles) -> None:

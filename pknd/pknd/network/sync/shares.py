@@ -22,8 +22,10 @@ from pkn_protocol.trust.quotas import (
 )
 from pknd.base import log
 from pknd.social.circles.quota import circle_quota
+from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.records.circle_quota import CircleQuota
+from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.records.retention import lift_floors
 
 MOST_STRANGERS = 1024
@@ -70,11 +72,12 @@ class Shares:
     def quota(self, author: AuthorId) -> Quota | None:
         """Return how much of an author's newest records is kept; None: they have no quota of their own."""
         view = self._people.view
-        return (
-            None
-            if author == view.me or author in view.former or author in view.writers
-            else self._share(author)
-        )
+        if author == view.me or author in view.former or author in view.writers or author in view.leads:
+            return None
+        return self._share(author)
+
+    def lead_quota(self) -> LeadQuota:
+        return lead_quota(self._people.view, self._max_disk())
 
     def circle_quota(self) -> CircleQuota:
         return circle_quota(self._people.view, self._max_disk())
@@ -85,9 +88,9 @@ class Shares:
 
     def lift_floors(self, db: sqlite3.Connection) -> None:
         """Take away the floors of the authors who have room again."""
-        writers = self._people.view.writers
-        lift_floors(db, self.quota, without=writers)
-        self.circle_quota().lift(db, writers)
+        view = self._people.view
+        lift_floors(db, self.quota, without=view.writers.union(view.leads))
+        self.circle_quota().lift(db, view.writers)
 
     def caps(self, author: AuthorId) -> Caps | None:
         """Return the caps of an author; None for the user."""
@@ -101,7 +104,9 @@ class Shares:
             return Caps(close_cap(share, max_disk=max_disk), max(share, circles_room(max_disk) // 2))
         if author in view.former or self._is_member(author):
             return Caps(close_cap(share, max_disk=max_disk), share if author in view.former else None)
-        return Caps(distant_cap(share, len(view.quotas) + len(self.strangers), max_disk=max_disk))
+        return Caps(
+            distant_cap(share, len(view.quotas) + len(view.leads) + len(self.strangers), max_disk=max_disk)
+        )
 
     def pause(self, authors: Collection[AuthorId]) -> bool:
         """Stop wanting authors who exceeded a cap; whether one of them was wanted until now."""

@@ -16,7 +16,7 @@ from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.pause import RECOVERY, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import NAMED_IN_PAGE, OWN_STATE
+from pknd.storage.store.settings import LEADS_BY_DEFAULT, NAMED_IN_PAGE, OWN_STATE
 from pknd.storage.store.social.people import device_block, device_record
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
@@ -37,6 +37,9 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
         if record is not None or is_recovering(folder):
             begin_recovery(db, now)
             note_rollback(db, Rollback(RECOVERY, time=now))
+        else:
+            # An earlier identity may have been promised that its friends stay unknown to each other.
+            LEADS_BY_DEFAULT.put(db, b"")
         record = record or _device_record(env, now)
         ingest(db, record, now=now)
         written.append(record)

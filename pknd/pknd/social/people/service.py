@@ -23,6 +23,7 @@ from pknd.social.circles.rosters import admit_devices, forked_circles, merge_cir
 from pknd.social.people.earlier_items import readable, tell_newest, trust_ended
 from pknd.social.people.identity import RecordWriter
 from pknd.social.people.petnames import checked_petname, free_names, take_free_names
+from pknd.social.trust.leads import with_leads
 from pknd.social.trust.own_circles import (
     TRUSTED,
     current_epoch,
@@ -45,6 +46,7 @@ from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
 from pknd.storage.store.social.circle_members import Change, note_changes, unnoted_changes
 from pknd.storage.store.social.circles import epoch_of, epochs_of
+from pknd.storage.store.social.leads import hide_leads, hiding_due
 from pknd.storage.store.social.peers import last_heard
 from pknd.storage.store.social.people import (
     choose_petname,
@@ -52,7 +54,7 @@ from pknd.storage.store.social.people import (
     devices_of,
     forget_opinion,
     holder_of_petname,
-    known_authors,
+    listed_authors,
     set_opinion,
     withdraw_opinion,
 )
@@ -61,8 +63,15 @@ from pknd.storage.store.social.people import (
 class People:
     """Holder of the current view of people, which also makes the user's changes of trust."""
 
-    def __init__(self, env: Environment, *, max_disk: Callable[[], int]) -> None:
+    def __init__(
+        self,
+        env: Environment,
+        *,
+        max_disk: Callable[[], int],
+        give_leads: Callable[[], bool | None] = lambda: None,
+    ) -> None:
         self._env = env
+        self._give_leads = give_leads
         self._max_disk = max_disk
         self._publisher: RecordWriter | None = None
         self.online: Callable[[], frozenset[AuthorId]] = frozenset
@@ -76,12 +85,18 @@ class People:
         """Join what needs this service itself; called once, by the daemon."""
         self._publisher, self.online = publisher, online
 
+    @property
+    def give_leads(self) -> bool | None:
+        """The setting of that name. It is off during a pause, when the partners may be out of date."""
+        return False if self._env.store.pause.is_on else self._give_leads()
+
     async def refresh(self) -> None:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
         me, ceiling = self._env.keys.author, self._max_disk()
 
         def read(db: sqlite3.Connection) -> PeopleView:
-            return read_view(db, me, max_disk=ceiling, now=self._env.now(), earlier=self.view)
+            view = read_view(db, me, max_disk=ceiling, now=self._env.now(), earlier=self.view)
+            return with_leads(db, view, self.give_leads, self._env.now())
 
         before = self.view.near
         grants: list[Record] = []
@@ -101,7 +116,7 @@ class People:
             if bool(view.circles) and await self._env.store.read(lambda db: bool(new_admins(db, view))):
                 with suppress(DiskFull):
                     await self._env.store.write(lambda db: grant_admins(db, view))
-            self.view = view
+            self.view = await self._hide_leads(view)
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
         await self._note_members()
@@ -109,6 +124,22 @@ class People:
         if view.near != before:
             # Whose versions of others' pages count has changed with it.
             await self._env.store.write(lambda db: set_near(db, view.near))
+
+    async def _hide_leads(self, view: PeopleView) -> PeopleView:
+        """Mark new leads in the store before sync wants them, so that their records are never listed."""
+        store, known = self._env.store, view.known | view.blocked
+        if any(await store.read(lambda db: hiding_due(db, view.leads, known))):
+            try:
+                await store.write(lambda db: hide_leads(db, view.leads, known))
+            except DiskFull:
+                # New leads wait for a later refresh.
+                lists = {
+                    partner: authors & self.view.partners.lists.get(partner, frozenset())
+                    for partner, authors in view.partners.lists.items()
+                }
+                partners = replace(view.partners, lists=lists)
+                return replace(view, partners=partners, leads=partners.leads(view.known))
+        return view
 
     async def _note_members(self) -> None:
         """Note for the news who has joined or left a circle."""
@@ -126,7 +157,7 @@ class People:
 
         def work(db: sqlite3.Connection) -> PeopleShape:
             counts, seen = notes_by_author(db) if counted else {}, last_heard(db)
-            everybody = {*known_authors(db), view.me}
+            everybody = {*listed_authors(db), view.me}
             places = {**dict.fromkeys(view.companions, 1.5), **view.distances}
             ordered = sorted(everybody, key=lambda a: (places.get(a, 9), view.name(a)[0], a))
             return PeopleShape(tuple(_person(db, a, view, online, counts.get(a, 0), seen) for a in ordered))

@@ -12,7 +12,12 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import find_member
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.people import authors_of_devices, holder_of_petname, known_authors
+from pknd.storage.store.social.people import (
+    authors_of_devices,
+    holder_of_petname,
+    known_authors,
+    listed_authors,
+)
 
 _BEGINNING = "z6Mk"
 _LEAST_CHARS = 8
@@ -59,7 +64,9 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             )
     if (member := find_member(view, text)) is not None:
         return member
-    if claimed := _claiming(view.names, text):
+    # A partner's leads must not make the name of a person at hand ambiguous.
+    at_hand = {author: view.names[author] for author in listed_authors(db) & view.names.keys()}
+    if claimed := _claiming(at_hand, text) or _claiming(view.names, text):
         key = short_key(claimed[0]) if len(claimed) == 1 else "KEY"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,

@@ -15,13 +15,14 @@ from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_ad
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
+from pkn_protocol.trust.leads import Partners
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.settings import ASKS_TEAM, TEAM_OF_TWO
+from pknd.storage.store.settings import ASKS_TEAM, LEADS_BY_DEFAULT, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles, noted_people
 from pknd.storage.store.social.circles import choices_of_circles
@@ -81,6 +82,11 @@ class PeopleView:
     """The source of `names` and `vouches`, which the next view uses again."""
     max_disk: int | None = None
     """The bytes that `quotas` divide."""
+    partners: Partners = field(default_factory=Partners)
+    leads: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
+    """The friends of partners who are otherwise strangers, each with the partners who named them."""
+    leads_by_default: bool = False
+    """The user names their friends to partners unless the setting forbids it."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -295,6 +301,7 @@ def read_view(
         due=due,
         left=left,
         asked_teams=ASKS_TEAM.members(db),
+        leads_by_default=LEADS_BY_DEFAULT.exists(db),
         introduced=frozenset(TEAM_OF_TWO.members(db)),
         met_in=_met_in(db, me, left.values()),
         picked=frozenset[AuthorId]().union(

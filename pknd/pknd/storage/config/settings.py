@@ -91,6 +91,7 @@ class Config:
     hidden: bool
     open_port: bool
     reach: str
+    give_leads: bool | None
     helper: bool
     relay_per_second: int | None
     relay_per_day: int | None
@@ -325,6 +326,15 @@ SETTINGS: dict[str, SettingRule] = {
         "the common friend, who does not pass your address on. With off, this machine is not introduced "
         "and introduces nobody.",
     ),
+    "give_leads": SettingRule(
+        _switch,
+        "true; after an upgrade false, until you are asked",
+        "true or false",
+        "give_leads = false",
+        "Name your friends who have public items to your friends, and to colleagues in small teams. "
+        "They then keep those people's public summaries, and find them offline.",
+        open_ended=True,
+    ),
     "helper": SettingRule(
         _switch,
         "false",
@@ -507,7 +517,16 @@ SETTINGS: dict[str, SettingRule] = {
 }
 
 
-PERSONAL = ("name", "default_audience", "keep_metadata", "lang", "feed_hours", "feed_days", *RANK_SETTINGS)
+PERSONAL = (
+    "name",
+    "default_audience",
+    "keep_metadata",
+    "give_leads",
+    "lang",
+    "feed_hours",
+    "feed_days",
+    *RANK_SETTINGS,
+)
 """Settings that are the same on all machines of a person. The others belong to one machine."""
 
 

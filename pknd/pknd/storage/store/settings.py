@@ -80,6 +80,7 @@ REACH = Setting("reach", JSON)  # ways to friends and colleagues
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))
 WEB_RESTORED = Setting("web:restored", BYTES)
 DEFAULTS_TOLD = Setting("web:defaults-told", BYTES)  # empty: the user has read what strangers see
+LEADS_TOLD = Setting("web:leads-told", BYTES)  # empty: the user has read that partners learn of friends
 WEB_SECRET = Setting("web:secret", BYTES)
 NAMED_IN_PAGE = Setting("web:asks-name", _flag(b"1"))  # the home began without a name, and so a profile
 SHELF = Setting("shelf", CBOR)  # favourites and recent pages
@@ -90,6 +91,7 @@ ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if
 CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
 GRANTED = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
 SPARE_AT_CUT = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
+LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 
 # Circles
 CIRCLE_CHOICE = Setting("circle:", _flag(b"in"))  # by circle: whether the user wants to be in it

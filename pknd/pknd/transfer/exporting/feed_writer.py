@@ -153,6 +153,7 @@ class FeedWriter:
             each=True,
             # The user must be able to foresee what a feed gives out.
             words_only=True,
+            leads=False,
         )
         if saved is not None:
             circle = saved.audience and audience_label(self._people.view, saved.audience)

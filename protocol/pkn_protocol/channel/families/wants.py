@@ -25,7 +25,10 @@ from pkn_protocol.records.fields import (
     checked_list,
     checked_record,
 )
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import TIME_MOST
+
+_LEADS_BYTES = 65_536
 
 
 def _floor(value: Value) -> m.WantEntry:
@@ -74,8 +77,18 @@ def _write_want(want: m.Want) -> dict[str, Value]:
     return fields
 
 
+def _read_leads(fields: Fields) -> m.Leads:
+    keys = listed(fields, "a", m.MAX_LEADS)
+    return m.Leads(tuple(AuthorId(checked_bytes(key, "a", KEY_BYTES, KEY_BYTES)) for key in keys))
+
+
+def _write_leads(leads: m.Leads) -> dict[str, Value]:
+    return {"a": list(leads.authors)}
+
+
 WANTS: Table = (
     ("w", Row(m.Want, LARGEST_MESSAGE, Stage.OPEN, _read_want, _write_want)),
+    ("leads", Row(m.Leads, _LEADS_BYTES, Stage.OPEN, _read_leads, _write_leads)),
     (
         "circles",
         Row(

@@ -13,7 +13,7 @@ from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.query import Scope
 from pkn_protocol.control.referrals import Passing
-from pkn_protocol.control.status import NEWER_RELEASE
+from pkn_protocol.control.status import NEWER_RELEASE, PARTNERS_LEARN
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
@@ -92,7 +92,13 @@ async def warnings_of(request: web.Request) -> dict[str, Any]:
         one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
     ]
     defaults = await services.status.untold_defaults()
-    return {"problems": services.problems(), "alerts": alerts, "open_defaults": defaults}
+    return {
+        "problems": services.problems(),
+        "alerts": alerts,
+        "open_defaults": defaults,
+        "leads": await services.status.untold_leads(),
+        "partners_learn": PARTNERS_LEARN,
+    }
 
 
 async def _seen(request: web.Request) -> web.StreamResponse:

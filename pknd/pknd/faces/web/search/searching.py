@@ -182,6 +182,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
             scope=Scope.LOCAL if is_live or is_asking else scope,
             explain=wanted.explains,
             words_only=is_live,
+            leads=not is_live,
             timeout_ms=wait_ms,
             as_typed=wanted.as_typed,
             circle=wanted.team,

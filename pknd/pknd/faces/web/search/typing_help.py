@@ -62,7 +62,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
         return web.Response(content_type="text/html")
     result = await final_result(
         services.finding.queries.query(
-            QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True)
+            QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True, leads=False)
         )
     )
     experts = (

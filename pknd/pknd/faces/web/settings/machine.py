@@ -13,7 +13,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.control.status import SettingSource
+from pkn_protocol.control.status import GIVE_LEADS, PARTNERS_LEARN, SettingSource
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import opening
@@ -22,7 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.settings.login import run_service
 
-_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port")
+_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", GIVE_LEADS)
 _SWITCHES = ("mdns", "hidden")
 _OPEN_ENDED = ("max_disk", "backup_folder")
 # The limits keep the address within the 8 KiB of a request line.
@@ -41,6 +41,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine/nightly", _nightly),
         web.post("/machine/skip-release", _skip_release),
         web.post("/machine/defaults", _dismiss_defaults),
+        web.post("/machine/leads", _answer_leads),
         web.get("/meaning", _meaning),
         web.post("/meaning", _change_meaning),
         web.get("/recognition", _recognition),
@@ -84,6 +85,7 @@ async def _show(
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
+        partners_learn=PARTNERS_LEARN,
         unreached=peers.unreached,
         firewall=await asyncio.to_thread(_firewall_advice, peers),
         undelivered=await services.network.deliveries.undelivered(),
@@ -160,6 +162,16 @@ async def _dismiss_defaults(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     await face.services.status.dismiss_defaults()
     return go_to("/machine?advanced=1#usual" if "change" in fields else "/")
+
+
+async def _answer_leads(request: web.Request) -> web.StreamResponse:
+    """Take the user's choice whether to name their friends, or note that they have read the default."""
+    face = request.app[FACE]
+    if choice := field(await face.form(request), "give"):
+        await face.social.settings.set(GIVE_LEADS, choice)
+    else:
+        await face.services.status.dismiss_leads()
+    return go_to("/")
 
 
 async def _meaning(request: web.Request) -> web.StreamResponse:

@@ -43,10 +43,15 @@ def shows_knowledge(record: Record) -> bool:
 
 
 def answering_notes(
-    db: sqlite3.Connection, title: str, lang: str, wanted: Filter, counts: Callable[[Held], bool]
+    db: sqlite3.Connection,
+    index: IndexReader,
+    title: str,
+    lang: str,
+    wanted: Filter,
+    counts: Callable[[Held], bool],
 ) -> list[LocalHit]:
     """List the notes that may answer the question `title`, the best first, among those that count."""
-    notes = _covering(db, title, lang, wanted)
+    notes = _covering(db, index, title, lang, wanted)
     scored = (
         (LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0)), score)
         for note, score in notes
@@ -64,16 +69,23 @@ def is_solved(db: sqlite3.Connection, held: Held, view: PeopleView) -> bool:
     return any(verdict.mark == SOLVED for verdict in verdicts_on(db, held, view))
 
 
-def solved_like(db: sqlite3.Connection, title: str, lang: str, now: int, view: PeopleView) -> list[Held]:
+def solved_like(
+    db: sqlite3.Connection, index: IndexReader, title: str, lang: str, now: int, view: PeopleView
+) -> list[Held]:
     """List the solved questions that have most of the words of the question `title`, the best first."""
-    found = _covering(db, title, lang, Filter(now=now, once=True), in_questions=True)
+    found = _covering(db, index, title, lang, Filter(now=now, once=True), in_questions=True)
     return list(islice((held for held, _ in found if is_solved(db, held, view)), _MAX_SOLVED))
 
 
 def _covering(
-    db: sqlite3.Connection, title: str, lang: str, wanted: Filter, *, in_questions: bool = False
+    db: sqlite3.Connection,
+    index: IndexReader,
+    title: str,
+    lang: str,
+    wanted: Filter,
+    *,
+    in_questions: bool = False,
 ) -> Iterator[tuple[Held, float]]:
-    index = IndexReader(db)
     try:
         # The language of a short question is often guessed wrongly.
         query = parse_query(with_straight_quotes(title).translate(_OPERATORS), {lang, *index.languages()})
@@ -81,7 +93,7 @@ def _covering(
         return
     # Asking and passing on must not make a word more common.
     rows = db.execute("SELECT doc FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'")
-    questions = np.array([doc for (doc,) in rows], np.uint32)
+    questions = index.within(np.array([doc for (doc,) in rows], np.uint32))
     having = [
         np.setdiff1d(index.documents(term.stems), questions, assume_unique=True) for term in query.terms
     ]

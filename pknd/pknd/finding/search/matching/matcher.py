@@ -18,6 +18,7 @@ from pknd.finding.search.matching.comments import CommentsFound, with_commented
 from pknd.finding.search.matching.compound_parts import CompoundParts, by_parts
 from pknd.finding.search.matching.compounds import Parted, with_parted, with_parts
 from pknd.finding.search.matching.full_texts import scored_by_texts
+from pknd.finding.search.matching.leads import WithoutLeads
 from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, local_query, statistics_of
 from pknd.finding.search.matching.originals import without_originals
 from pknd.finding.search.matching.outsiders import Outsiders
@@ -29,8 +30,9 @@ from pknd.finding.search.matching.whole_codes import with_whole_codes
 from pknd.finding.search.presenting.item_passages import passages_for
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.settings import Config
+from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.restricted import RestrictedIndex, Subset
+from pknd.storage.store.index.restricted import ExtendedIndex, RestrictedIndex, Subset
 from pknd.storage.store.records.lookup import Filter, Held
 
 if TYPE_CHECKING:
@@ -66,6 +68,9 @@ class Matcher:
     weights: Weights = _TEXT_ONLY
     default_lang: str = "en"
     left_out: LeftOut | None = None
+    finds_leads: bool = False
+    core: Callable[[], IndexReader] | None = None
+    """The user's index without leads, if `index` has them."""
 
     def interpret(
         self, words: str, wanted: Filter, limit: int, *, as_typed: bool, is_remote: bool = False
@@ -79,7 +84,7 @@ class Matcher:
             self.index,
             words,
             langs,
-            wanted,
+            replace(wanted, leads=self.finds_leads),
             text_of=self.text_of,
             as_typed=as_typed,
             is_remote=is_remote,
@@ -98,7 +103,43 @@ class Matcher:
         question: Question | None = None,
     ) -> Matched:
         """Find at least the best `limit` items. `question` is the embedding for a search by meaning."""
+        db, text_of, query = self.db, self.text_of, understood.query
+        by_words = partial(
+            Matcher._by_words,
+            understood=understood,
+            wanted=wanted,
+            limit=limit,
+            rescore=rescore,
+            in_comments=in_comments,
+        )
+        found = by_words(self)
+        if self.core and not (self.left_out and self.left_out.everything):
+            # A small home's statistics are those of its leads, which must not lower its own items.
+            found = _best_of(found, by_words(replace(self, index=self.core(), finds_leads=False)))
+        hits = found.hits
+        if question is not None:
+            wanted = replace(wanted, leads=self.finds_leads)
+            ranked = partial(self._ranker(), query, statistics=found.statistics, wanted=wanted, limit=limit)
+            hits = question.blended(
+                db,
+                hits,
+                query,
+                found.statistics,
+                wanted,
+                index=self.index,
+                ranker=lambda scored: ranked(scored=scored),
+                doubted=self.view.doubted if self.view else frozenset(),
+                limit=limit // 2 if rescore else limit,
+            )
+        hits = sorted(without_originals(db, hits, text_of), key=lambda hit: -hit.rank.score)
+        return replace(found, hits=hits)
+
+    def _by_words(
+        self, understood: Understood, wanted: Filter, limit: int, *, rescore: bool, in_comments: bool
+    ) -> Matched:
+        """Match by words alone. The hits are in no order."""
         db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, understood.query
+        wanted = replace(wanted, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.left_out)
         doubted = view.doubted if view else frozenset()
         ranked_for = partial(self._ranker(), statistics=statistics, wanted=wanted, limit=limit)
@@ -125,19 +166,6 @@ class Matcher:
                 rank_weights=self.weights,
             )
         hits = with_whole_codes(db, hits, query, text_of, ranked_for)
-        if question is not None:
-            hits = question.blended(
-                db,
-                hits,
-                query,
-                statistics,
-                wanted,
-                index=index,
-                ranker=lambda scored: ranked(scored=scored),
-                doubted=doubted,
-                limit=limit // 2 if rescore else limit,
-            )
-        hits = sorted(without_originals(db, hits, text_of), key=lambda hit: -hit.rank.score)
         return Matched(hits, statistics, compounded.keys(), comments)
 
     def _ranker(self) -> Callable[..., list[LocalHit]]:
@@ -151,7 +179,7 @@ class Matcher:
         )
         if (view := self.view) is None:
             return partial(ranker, distances={})
-        outsiders = Outsiders(self.db, view, self.weights)
+        outsiders = Outsiders(self.db, view, self.weights, self.finds_leads)
         return partial(
             ranker,
             distances=view.steps,
@@ -161,19 +189,44 @@ class Matcher:
         )
 
 
+def _best_of(whole: Matched, core: Matched) -> Matched:
+    """Give each item the better of two scores. These compare by their relevance, as peers' hits do."""
+    scale = sum(whole.statistics.weights()) / (sum(core.statistics.weights()) or 1.0)
+    hits = {hit.held.rowid: hit for hit in whole.hits}
+    for hit in core.hits:
+        scaled = hit.with_score(hit.rank.text * scale)
+        other = hits.get(hit.held.rowid)
+        if other is None or scaled.rank.score > other.rank.score:
+            hits[hit.held.rowid] = scaled
+    by_parts = {*whole.by_parts, *core.by_parts}
+    return Matched([*hits.values()], whole.statistics, by_parts, {**core.comments, **whole.comments})
+
+
 class Matchers:
     """Maker of matchers, with their shared caches. `withheld` lists the items whose texts never came."""
 
     def __init__(self, withheld: Callable[[], Mapping[int, Cid]] = lambda: NONE_WITHHELD) -> None:
         self._withheld = withheld
-        self._parts, self._strangers = CompoundParts(), Strangers()
+        self.catalogue = Catalogue()
+        self.without_leads = WithoutLeads(self.catalogue)
+        self._parts = CompoundParts()
+        self._strangers = Strangers(self.catalogue)
 
-    def for_user(self, db: sqlite3.Connection, view: PeopleView, config: Config, text_of: TextOf) -> Matcher:
-        """Search everything, and rank by the user's trust and ratings too."""
+    def for_user(
+        self,
+        db: sqlite3.Connection,
+        view: PeopleView,
+        config: Config,
+        text_of: TextOf,
+        *,
+        leads: bool = False,
+    ) -> Matcher:
+        """Search all that the user has, with or without `leads`, and rank by trust and ratings too."""
+        core = partial(self.without_leads.index, db, view)
         left_out = self._strangers.left_out(db, view.steps, withheld := self._withheld())
         return Matcher(
             db,
-            IndexReader(db),
+            ExtendedIndex(db, core) if leads else core(),
             text_of,
             self._parts,
             withheld,
@@ -181,11 +234,17 @@ class Matchers:
             config.rank_weights,
             config.lang,
             left_out,
+            finds_leads=leads,
+            core=core if leads else None,
         )
 
-    def within(self, db: sqlite3.Connection, subset: Subset, text_of: TextOf) -> Matcher:
+    def within(
+        self, db: sqlite3.Connection, subset: Subset, text_of: TextOf, *, leads: bool = False
+    ) -> Matcher:
         """Search as if the home held only a subset, and had no trust, ratings or comments."""
-        return Matcher(db, RestrictedIndex(db, subset), text_of, self._parts, self._withheld())
+        return Matcher(
+            db, RestrictedIndex(db, subset), text_of, self._parts, self._withheld(), finds_leads=leads
+        )
 
 
 def matching_passages(

@@ -20,6 +20,8 @@ class Outsiders:
     db: sqlite3.Connection
     view: PeopleView
     weights: Weights
+    with_leads: bool = True
+    """A partner stands behind a lead's items, as only in a query."""
 
     def ranked(self, rank: Rank, held: Held, supplier: AuthorId | None = None) -> Rank:
         """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
@@ -28,6 +30,8 @@ class Outsiders:
             return rank
         if supplier not in view.steps and (copy := copy_of(self.db, record.item_id)):
             supplier = copy.supplier if copy.author == record.author else None
+        if self.with_leads and supplier not in view.steps and not held.scope:
+            supplier = next(iter(view.leads.get(record.author, ())), None)
         if supplier is not None and supplier in view.steps:
             return self.supplied(rank, supplier)
         is_known = record.author in view.known or is_introduced(self.db, held.rowid)
@@ -38,7 +42,8 @@ class Outsiders:
         return as_supplied(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
 
     def strangers(self) -> tuple[AuthorId, ...]:
-        return tuple(items_by_author(self.db).keys() - self.view.known)
+        strangers = items_by_author(self.db).keys() - self.view.known
+        return tuple(strangers - self.view.leads.keys() if self.with_leads else strangers)
 
 
 def has_all_words(record: Record, query: Query) -> bool:

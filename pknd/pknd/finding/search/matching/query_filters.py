@@ -19,7 +19,7 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.filters import TypedFilters, split_filters
-from pkn_protocol.search.query import BadQuery, EmptyQuery
+from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
 from pknd.finding.search.matching.understanding import Understood
@@ -49,6 +49,21 @@ def interpret_request(
             message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
             raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+
+
+def may_find_leads(
+    db: sqlite3.Connection, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
+) -> bool:
+    """Tell whether the summaries of leads can be results of the user's query. Raises DomainError."""
+    if not (view.leads and request.leads):
+        return False
+    try:
+        words, typed = split_filters(request.query)
+    except BadQuery:
+        return False
+    wanted = wanted_by(db, view, request, typed, now, names)
+    is_any_author = wanted.author is None or wanted.author in view.leads
+    return is_any_author and wanted.audience in (None, PUBLIC) and not has_phrase(words)
 
 
 def wanted_by(

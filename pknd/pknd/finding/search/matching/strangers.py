@@ -7,7 +7,7 @@ Summaries whose texts are never supplied are excluded too, since anyone could us
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from dataclasses import field
 from typing import TypeAlias, cast
 
@@ -16,9 +16,9 @@ from numpy.typing import NDArray
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
+from pknd.storage.store.index.catalogue import Catalogue, Group
 from pknd.storage.store.index.changes import changes
 from pknd.storage.store.index.index import IndexReader, Totals, collection
-from pknd.storage.store.records.lookup import IN_CIRCLE
 from pknd.storage.store.rows import select_in
 
 _Row: TypeAlias = tuple[int, int, int]
@@ -65,7 +65,8 @@ class LeftOut:
 class Strangers:
     """Thread-safe cache of the documents excluded from statistics, kept until people or documents change."""
 
-    def __init__(self) -> None:
+    def __init__(self, catalogue: Catalogue | None = None) -> None:
+        self._catalogue = catalogue or Catalogue()
         self._known: tuple[Collection[AuthorId], Collection[int], int, LeftOut | None] | None = None
 
     def left_out(
@@ -80,45 +81,48 @@ class Strangers:
         now, known = changes(db), self._known
         if known is not None and known[0] is near and known[1] is withheld and known[2] == now:
             return known[3]
-        found = _left_out(db, near, withheld)
+        found = _left_out(db, self._catalogue, near, withheld)
         self._known = near, withheld, now, found
         return found
 
 
 def _left_out(
-    db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int]
+    db: sqlite3.Connection, catalogue: Catalogue, near: Collection[AuthorId], withheld: Collection[int]
 ) -> LeftOut | None:
-    authors = {AuthorId(author) for (author,) in db.execute("SELECT DISTINCT author FROM period_sum")}
-    documents: dict[int, tuple[int, bool]] = {
-        doc: (length, bool(public))
-        for author in sorted(authors - set(near))
-        for doc, length, public in db.execute(
-            "SELECT document.doc, document.length, document.public FROM record"  # noqa: S608
-            f" JOIN document ON document.doc = record.rowid WHERE record.author = ? AND NOT {IN_CIRCLE}",
-            (author,),
-        )
-    }
+    authors = db.execute("SELECT author FROM author_total").fetchall()
+    if not withheld and all(author in near for (author,) in authors):
+        return None
+
+    def is_far(group: Group) -> bool:
+        return group.author not in near and "/" not in (group.audience or "")
+
+    # The catalogue reads only what has changed. Leads alone may have 50,000 documents.
+    public = catalogue.subset(db, lambda group: is_far(group) and not group.scope)
+    sealed = catalogue.subset(db, lambda group: bool(group.scope) and is_far(group))
+    docs = public.mask | sealed.mask
+    public_count, public_length, length = int(public.mask.sum()), public.length, public.length + sealed.length
     unseen = select_in(db, "SELECT doc, length, public FROM document WHERE doc IN", list(withheld))
-    documents.update({doc: (length, bool(public)) for doc, length, public in cast(Iterator[_Row], unseen)})
-    if not documents:
+    for doc, its_length, is_public in cast(Iterator[_Row], unseen):
+        if not docs[doc]:
+            docs[doc] = True
+            length += its_length
+            public_count += is_public
+            public_length += is_public * its_length
+    if not docs.any():
         return None
-    everything = _others(collection(db, public_only=False), [length for length, _ in documents.values()])
-    public = _others(
-        collection(db, public_only=True), [length for length, public in documents.values() if public]
-    )
-    if max(everything.documents, public.documents) < LEAST_NEAR:
+    everything = _others(collection(db, public_only=False), int(docs.sum()), length)
+    public_rest = _others(collection(db, public_only=True), public_count, public_length)
+    if max(everything.documents, public_rest.documents) < LEAST_NEAR:
         return None
-    table = np.zeros(max(documents) + 1, np.bool_)
-    table[list(documents)] = True
-    return LeftOut(table, _if_enough(everything), _if_enough(public))
+    return LeftOut(docs, _if_enough(everything), _if_enough(public_rest))
 
 
 def _if_enough(others: Totals) -> Totals | None:
     return others if others.documents >= LEAST_NEAR else None
 
 
-def _others(whole: Totals, lengths: Sequence[int]) -> Totals:
-    """Recompute the document count and mean length (`whole`) without documents of these `lengths`."""
-    documents = whole.documents - len(lengths)
-    length = round(whole.mean_length * whole.documents) - sum(lengths)
-    return Totals(documents, length / documents if documents else 1.0)
+def _others(whole: Totals, count: int, length: int) -> Totals:
+    """Recompute the document count and mean length (`whole`) without `count` documents of a total length."""
+    documents = whole.documents - count
+    rest = round(whole.mean_length * whole.documents) - length
+    return Totals(documents, rest / documents if documents else 1.0)

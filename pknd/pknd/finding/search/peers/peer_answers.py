@@ -75,6 +75,9 @@ class PeerAnswers:
                     state.claims[cid] = hit.detail.corrected
             elif cid in state.ranks:
                 state.enter(state.held[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
+                if hit.detail and hit.record.author in view.leads and cid not in state.searched:
+                    # The summary here has ranked higher, but only the holder knows passage and page.
+                    state.claims.setdefault(cid, hit.detail.corrected)
         return {cid: state.ranks[cid].score for hit in found if (cid := hit.record.id) in state.ranks}
 
     def _matches(
@@ -95,6 +98,9 @@ class PeerAnswers:
         for hit in hits:
             record, cid = hit.record, hit.record.id
             held, before = stored.get(cid) or _passing(record, now), state.ranks.get(cid)
+            if not held.shown and record.author in view.leads and not held.scope:
+                # A lead's version of another person's page counts at the peer, though not here.
+                held = _passing(record, now)
             if cid in gone or not (held.head and held.shown) or record.author in view.blocked:
                 continue
             if held.rowid and is_searchable(state.text_of(db, held)):

@@ -37,6 +37,7 @@ SET_UP = (
     *("feed", "feed_entry", "feed_twin", "feed_transcript"),
     *("enclosure", "served_feed", "web_page", "former_member", "listed_record"),
     *("mailbox", "supplied", "dropped_part"),
+    *("lead_list", "lead", "lead_cut"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
 )
 """Tables of the user's setup and drafts, and of the daemon's knowledge, copied unchecked."""

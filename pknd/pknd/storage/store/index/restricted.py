@@ -1,10 +1,10 @@
-"""A view of the index that behaves as if only some documents were stored (SPEC, Search, One matcher)."""
+"""Views of the index that behave as if only some documents were stored (SPEC, Search, One matcher)."""
 
 from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import chain, islice
 from typing import NamedTuple
@@ -72,16 +72,16 @@ class RestrictedIndex(IndexReader):
                 self._known[stem] = PostingList(self._db, parts, ())
 
     def counts(self, stems: Words) -> NDArray[np.int64]:
-        found = super().counts(stems)
-        self.look_up(held := stems[found > 0].tolist())
-        found[found > 0] = [len(self.list_of(stem)) for stem in held]
-        return found
+        return _recounted(self, stems, super().counts(stems))
 
     def totals(self, *, public_only: bool = False) -> Totals:
         return Totals(self._count, self._subset.length / self._count if self._subset.length else 1.0)
 
     def languages(self) -> set[str]:
         return self._subset.languages - {""}
+
+    def within(self, docs: Words) -> Words:
+        return docs[self._subset.mask.take(docs, mode="clip")]
 
     def newest_with_hashes(self, hashes: bytes, langs: Sequence[str]) -> list[int]:
         mask = self._subset.mask
@@ -105,16 +105,92 @@ class RestrictedIndex(IndexReader):
         return [*islice(self.present(words), vocabulary.MOST_WORDS)]
 
     def present(self, words: Sequence[str]) -> Iterator[str]:
-        if self._words is not None:
-            yield from words
-            return
-        langs = {*self.languages(), "en"}
-        for start in range(0, len(words), _WORDS_AT_ONCE):
-            stems = {word: word_stems(word, langs) for word in words[start : start + _WORDS_AT_ONCE]}
-            self.look_up(chain.from_iterable(stems.values()))
-            yield from (
-                word for word in stems if vocabulary.has_word(self._db, self.documents(stems[word]), word)
-            )
+        return _present(self._db, self, words) if self._words is None else iter(words)
+
+
+class Remainder(NamedTuple):
+    """The index without some public documents.
+
+    `mask` ends in True, and is False for those alone. `documents` and `length` are their totals.
+    `languages` are those of the rest.
+    """
+
+    mask: NDArray[np.bool_]
+    documents: int
+    length: int
+    languages: set[str]
+
+
+class ReducedIndex(IndexReader):
+    """The user's index as it would be without some documents. Unlike a `RestrictedIndex` it has comments."""
+
+    def __init__(self, db: sqlite3.Connection, remainder: Remainder) -> None:
+        super().__init__(db)
+        self._remainder = remainder
+
+    def look_up(self, stems: Iterable[int]) -> None:
+        new = set(stems).difference(self._known)
+        super().look_up(new)
+        for stem in new:
+            if self._known[stem]:
+                parts = _within(self._remainder.mask, self._known[stem].parts())
+                self._known[stem] = PostingList(self._db, parts, ())
+
+    def counts(self, stems: Words) -> NDArray[np.int64]:
+        return _recounted(self, stems, super().counts(stems))
+
+    def totals(self, *, public_only: bool = False) -> Totals:
+        whole = super().totals(public_only=public_only)
+        documents = whole.documents - self._remainder.documents
+        length = round(whole.mean_length * whole.documents) - self._remainder.length
+        return Totals(documents, length / documents if documents > 0 and length > 0 else 1.0)
+
+    def languages(self) -> set[str]:
+        return self._remainder.languages - {""}
+
+    def within(self, docs: Words) -> Words:
+        return docs[self._remainder.mask.take(docs, mode="clip")]
+
+    def completions(self, beginning: str) -> list[str]:
+        # The words of other documents match nothing here. They only must not take all places.
+        words = super().completions(beginning)
+        if len(words) < vocabulary.MOST_WORDS:
+            return words
+        words = vocabulary.words_beginning_with(self._db, beginning, most=None)
+        return [*islice(self.present(words), vocabulary.MOST_WORDS)]
+
+    def present(self, words: Sequence[str]) -> Iterator[str]:
+        return _present(self._db, self, words)
+
+
+class ExtendedIndex(IndexReader):
+    """The whole index, in which a prefix has at least the words that it has in a `core` of it."""
+
+    def __init__(self, db: sqlite3.Connection, core: Callable[[], IndexReader]) -> None:
+        super().__init__(db)
+        self._core = core
+
+    def completions(self, beginning: str) -> list[str]:
+        words = super().completions(beginning)
+        if len(words) < vocabulary.MOST_WORDS:
+            return words
+        return [*dict.fromkeys((*self._core().completions(beginning), *words))]
+
+
+def _recounted(index: IndexReader, stems: Words, counts: NDArray[np.int64]) -> NDArray[np.int64]:
+    """Correct the stored counts of some stems by the lists of a view."""
+    present = stems[counts > 0].tolist()
+    index.look_up(present)
+    counts[counts > 0] = [len(index.list_of(stem)) for stem in present]
+    return counts
+
+
+def _present(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -> Iterator[str]:
+    langs = {*index.languages(), "en"}
+    for start in range(0, len(words), _WORDS_AT_ONCE):
+        stems = {word: word_stems(word, langs) for word in words[start : start + _WORDS_AT_ONCE]}
+        index.look_up(chain.from_iterable(stems.values()))
+        yield from (word for word in stems if vocabulary.has_word(db, index.documents(stems[word]), word))
 
 
 def _within(mask: NDArray[np.bool_], parts: Iterable[tuple[Words, Codes]]) -> list[tuple[Words, Codes]]:

@@ -6,9 +6,13 @@ A floor only rises and everything below it is deleted together, so periods get n
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import ITS_COPY
 from pknd.storage.store.records.removal import Removal, remove_records
 
 
@@ -32,8 +36,22 @@ def floors(db: sqlite3.Connection) -> dict[AuthorId, Floor]:
     }
 
 
+def is_below_floor(db: sqlite3.Connection, record: Record) -> bool:
+    floor = floor_of(db, record.author)
+    return floor is not None and (record.time, record.id) < (floor.time, floor.id)
+
+
+@contextmanager
+def without_floors(db: sqlite3.Connection, authors: Collection[AuthorId]) -> Iterator[None]:
+    """Let a part of a transaction store records below some floors. Sums leave those out."""
+    query = "DELETE FROM floor WHERE author = ? RETURNING author, time, id"
+    rows = [row for author in authors for row in db.execute(query, (author,)).fetchall()]
+    yield
+    db.executemany("REPLACE INTO floor (author, time, id) VALUES (?, ?, ?)", rows)
+
+
 def forget_below(db: sqlite3.Connection, author: AuthorId, floor: Floor) -> Removal:
-    """Raise an author's floor and delete what lies below it; standing records and grants stay.
+    """Raise an author's floor and delete what lies below it; standing records, grants and copies stay.
 
     A floor that is not above the present one changes nothing.
     """
@@ -44,8 +62,8 @@ def forget_below(db: sqlite3.Connection, author: AuthorId, floor: Floor) -> Remo
         "INSERT OR REPLACE INTO floor (author, time, id) VALUES (?, ?, ?)", (author, floor.time, floor.id)
     )
     rows = db.execute(
-        "SELECT rowid FROM record WHERE wire AND author = ? AND period <> 0 AND kind <> 'grant'"
-        " AND (time, id) < (?, ?)",
+        "SELECT rowid FROM record WHERE wire AND author = ? AND period <> 0 AND kind <> 'grant'"  # noqa: S608
+        f" AND (time, id) < (?, ?) AND NOT EXISTS (SELECT 1 FROM {ITS_COPY} AND opened)",
         (author, floor.time, floor.id),
     ).fetchall()
     return remove_records(db, [rowid for (rowid,) in rows])

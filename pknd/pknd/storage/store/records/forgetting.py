@@ -1,4 +1,4 @@
-"""Deletion of a blocked person's or a stranger's data (SPEC, On disk, Room)."""
+"""Deletion of the data of a blocked person, a stranger or a former lead (SPEC, On disk, Room)."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.engine.erasure import release_database_pages
+from pknd.storage.store.records.lookup import NO_HIDDEN_LEAD
 from pknd.storage.store.records.removal import remove_records
 
 MARK_BYTES = 100
@@ -47,6 +48,24 @@ def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -
     if wholly:
         return _forget(db, author, set(), marks=0)
     return _forget(db, author, _removals(db, author), marks=STRANGER_RECORDS)
+
+
+def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: bool) -> int:
+    """Delete a former lead's records, and count them.
+
+    Those of copies and shared items stay, with their author's name. A copy's retraction stays too, since
+    friends who opened it through the user have yet to learn of it. Sealed records did not come with the lead.
+    """
+    rows = db.execute(
+        "SELECT rowid FROM record WHERE author = ? AND wire AND (scope <> x''"  # noqa: S608
+        f" OR item IN (SELECT item FROM supplied) OR {NO_HIDDEN_LEAD} OR (kind = 'retraction' AND NOT ?))",
+        (author, with_retractions),
+    )
+    if not (kept := {row for (row,) in rows}):
+        return forget_stranger(db, author, wholly=True)
+    query = "SELECT rowid FROM record WHERE author = ? AND wire AND kind IN ('device', 'profile')"
+    kept.update(row for (row,) in db.execute(query, (author,)))
+    return _forget(db, author, kept | _removals(db, author), marks=STRANGER_RECORDS)
 
 
 def bytes_of_marks(db: sqlite3.Connection) -> dict[AuthorId, int]:

@@ -32,11 +32,10 @@ _OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 
 """A date without a time is stored as midnight in UTC, and is the same day everywhere."""
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
 """SQL that excludes the heads of pictures and files that belong to a note."""
-VISIBLE = (
+_CURRENT = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
-"""SQL for visible records. `filter_clauses` adds the time limits."""
 BY_NEAR = (
     "(record.author IN (SELECT author FROM near)"  # noqa: S608
     f" OR record.author = {OWNER_SQL})"
@@ -76,6 +75,17 @@ _NOT_IN_TRANSIT = (
     f" AND {_IS_IN_TRANSIT}))"
 )
 """SQL that excludes the enclosures, with their pictures, that the user sent or carries, and invitations."""
+_OPENED_ITEMS = "SELECT item FROM supplied WHERE opened"
+_SHARED_ITEMS = f"SELECT item FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN}"  # noqa: S608
+OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
+NO_HIDDEN_LEAD = (
+    "(+record.author NOT IN lead OR record.audience NOT NULL"
+    f" OR (+record.item IN ({_OPENED_ITEMS}) AND EXISTS ({_ITS_COPY}))"
+    f" OR +record.item IN ({_SHARED_ITEMS}))"
+)
+"""SQL that excludes the records of leads, unless the user has opened them or a known person shared them."""
+VISIBLE = f"{_CURRENT} AND {NO_HIDDEN_LEAD}"
+"""SQL for visible records. `filter_clauses` adds the time limits."""
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 _IS_NO_NEW_ITEM = (
     f"record.id <> record.item OR record.time <= record.received + {MOST_AHEAD_MS}"  # noqa: S608
@@ -241,6 +251,7 @@ class Filter:
     - `once`: of several heads, only the one that stands for the item.
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
     - `strangers`: authors whose items are left out unless introduced. `passers_by`: only those items instead.
+    - `leads`: include the items of leads, as only a query does.
     """
 
     tags: tuple[str, ...] = ()
@@ -263,15 +274,16 @@ class Filter:
     dated_from: str | None = None
     dated_until: str | None = None
     carried: bool = False
+    leads: bool = False
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     """Return a filter's SQL conditions on shown heads, and their parameters."""
     clauses = [
-        VISIBLE,
+        _CURRENT if wanted.leads else VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
         f"(record.time <= ? OR {_IS_NO_NEW_ITEM})",
-        _NOT_CARRIED,
+        f"(+record.author IN lead OR {_NOT_CARRIED})" if wanted.leads else _NOT_CARRIED,
         _NO_TWIN,
     ]
     values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
@@ -439,16 +451,25 @@ class StoreCounts:
 
 
 def counts(db: sqlite3.Connection) -> StoreCounts:
-    records, authors = db.execute("SELECT coalesce(sum(records), 0), count(*) FROM author_total").fetchone()
+    """Count what the home holds, apart from hidden leads."""
+    query = "SELECT coalesce(sum(records), 0), count(*) FROM author_total WHERE author NOT IN lead"
+    records, authors = db.execute(query).fetchone()
     return StoreCounts(records, sum(items_by_author(db).values()), authors)
 
 
+def lead_counts(db: sqlite3.Connection) -> StoreCounts:
+    """Count what the home holds of hidden leads."""
+    query = "SELECT total(records), total(items), count(*) FROM lead JOIN author_total USING (author)"
+    return StoreCounts(*map(int, db.execute(query).fetchone()))
+
+
 def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Count each author's shown items."""
+    """Count each author's shown items, apart from hidden leads."""
     return dict(
         db.execute(
             "SELECT author, items FROM author_total"
-            " WHERE items AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+            " WHERE items AND author NOT IN lead"
+            " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         )
     )
 
@@ -459,7 +480,7 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     Tags that only strangers use come last.
     """
     condition = "" if author is None else " AND record.author = :author"
-    shown = f"record.head AND record.shown AND {_NOT_CARRIED} AND {_NO_TWIN}{condition}"
+    shown = f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CARRIED} AND {_NO_TWIN}{condition}"
     return [
         (tag, count)
         for tag, count in db.execute(

@@ -10,12 +10,20 @@ from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, ITEM_KIND_LIST, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    COLUMNS,
+    ITEM_KIND_LIST,
+    NO_HIDDEN_LEAD,
+    VISIBLE,
+    Held,
+    held_of_row,
+)
 from pknd.storage.store.records.version_list import VersionIds
 
 _COMMENTS = (
-    "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"
-    " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+    "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
+    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {NO_HIDDEN_LEAD}"
 )
 _REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
 

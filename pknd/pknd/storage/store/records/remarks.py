@@ -28,6 +28,7 @@ from pknd.storage.store.records.lookup import (
     BY_NEAR,
     COLUMNS,
     IN_CIRCLE,
+    NO_HIDDEN_LEAD,
     Held,
     decoded,
     get_row,
@@ -210,8 +211,8 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = 
         {**values, "most": MOST_RATINGS_BY},
     ).fetchall()
     return Remarks(
-        held("comment") if comments else (),
-        held("share"),
+        held("comment", NO_HIDDEN_LEAD) if comments else (),
+        held("share", NO_HIDDEN_LEAD),
         held("tagging", BY_KNOWN),
         (count, total),
         tuple((AuthorId(author), value) for author, value in ratings),

@@ -68,9 +68,13 @@ def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def strangers(
-    db: sqlite3.Connection, known: Collection[AuthorId], marks: Mapping[AuthorId, int]
+    db: sqlite3.Connection,
+    known: Collection[AuthorId],
+    marks: Mapping[AuthorId, int],
+    *,
+    without: Collection[AuthorId] = (),
 ) -> list[Stranger]:
-    """List authors with records or `marks` who are not `known`, in eviction order.
+    """List authors with records or `marks`, in eviction order. The `known` and those `without` are left out.
 
     A relayed remark counts for its relayer, not its author.
     """
@@ -79,7 +83,8 @@ def strangers(
         " coalesce((SELECT max(last_seen) FROM peer WHERE peer.author = record.author), 0)"
         " FROM record WHERE wire AND author = ? GROUP BY author"
     )
-    others = [author for (author,) in db.execute("SELECT author FROM author_total") if author not in known]
+    spared = {*known, *without}
+    others = [author for (author,) in db.execute("SELECT author FROM author_total") if author not in spared]
     rows = (row for author in others for row in db.execute(query, (author,)))
     held = {author: (max(received, met), size) for author, received, size, met in rows}
     confirmed = dict(db.execute("SELECT author, max(confirmed) FROM supplied WHERE opened GROUP BY author"))
@@ -91,7 +96,7 @@ def strangers(
             _is_involved(db, author, known),
         )
         for author, (seen, size) in (dict.fromkeys(marks, (0, 0)) | held).items()
-        if author not in known
+        if author not in spared
     ]
     return sorted(found, key=lambda stranger: (stranger.is_involved, stranger.seen, stranger.author))
 

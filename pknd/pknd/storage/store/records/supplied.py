@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
+from pknd.storage.store.records.floors import is_below_floor
 from pknd.storage.store.records.links import LINKING, linked_ids
 from pknd.storage.store.records.lookup import COLUMNS, COPIES, SHARES, Held, held_of_row, versions
 from pknd.storage.store.records.removal import drop_payload, remove_records
@@ -53,7 +54,9 @@ def all_copies(db: sqlite3.Connection) -> list[Copy]:
 
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
     db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?)", copy)
-    if not copy.opened:
+    if copy.opened:
+        _embed(db, copy.item)
+    else:
         db.execute(
             "DELETE FROM arrival WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (copy.item,)
         )
@@ -61,6 +64,22 @@ def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
 
 def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
     db.execute("UPDATE supplied SET opened = 1 WHERE item = ?", (item,))
+    _embed(db, item)
+
+
+def _embed(db: sqlite3.Connection, item: Cid) -> None:
+    """Queue a lead's item for search by meaning, which has left it out until now."""
+    db.execute(
+        "INSERT OR IGNORE INTO unembedded_document SELECT doc, 0"
+        " FROM embedding_model CROSS JOIN record CROSS JOIN document ON doc = record.rowid"
+        " WHERE item = ? AND +author IN lead AND doc NOT IN (SELECT doc FROM embedding)",
+        (item,),
+    )
+
+
+def is_of_lead(db: sqlite3.Connection, record: Record, leads: Collection[AuthorId]) -> bool:
+    """Tell whether sync brings a record as a lead's, and so would bring it back."""
+    return record.author in leads and not is_below_floor(db, record)
 
 
 def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> bool:
@@ -73,12 +92,29 @@ def supplied_records(db: sqlite3.Connection, item: Cid) -> list[Held]:
     return [held_of_row(row) for row in db.execute(f"{query} AND instr(records, id)", (item,))]
 
 
-def remove_copy(db: sqlite3.Connection, item: Cid, known: Collection[AuthorId]) -> None:
+def remove_copy(
+    db: sqlite3.Connection, item: Cid, known: Collection[AuthorId], leads: Collection[AuthorId]
+) -> None:
+    """Delete a copy. The summaries of leads stay, without their contents."""
     found = versions(db, item) + supplied_records(db, item)
-    remove_records(db, [held.rowid for held in found if held.record.author not in known and not held.scope])
+    far = [held for held in found if held.record.author not in known and not held.scope]
+    synced = {held.rowid for held in far if is_of_lead(db, held.record, leads)}
+    remove_records(db, [held.rowid for held in far if held.rowid not in synced])
+    if synced:
+        for row in synced:
+            drop_payload(db, row)
+        db.execute("DELETE FROM supplied WHERE item = ?", (item,))
+        refresh_item(db, item)
 
 
-def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: int, room: int) -> None:
+def expire_copies(
+    db: sqlite3.Connection,
+    known: Collection[AuthorId],
+    *,
+    now: int,
+    room: int,
+    leads: Collection[AuthorId] = (),
+) -> None:
     """Delete the copies that are no longer confirmed, and carried contents beyond `room` bytes.
 
     A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
@@ -96,14 +132,15 @@ def expire_copies(db: sqlite3.Connection, known: Collection[AuthorId], *, now: i
         if copy.item in kept:
             put_copy(db, copy._replace(lapsed=True))
         else:
-            remove_copy(db, copy.item, known)
+            remove_copy(db, copy.item, known, leads)
     for (item,) in db.execute(
         "SELECT item FROM supplied WHERE author IN (SELECT author FROM near)"
         " OR NOT EXISTS (SELECT 1 FROM record WHERE record.item = supplied.item AND head)"
     ).fetchall():
         # No retraction would reach these comments any more.
         comments = (held for held in supplied_records(db, item) if not held.record.is_item)
-        remove_records(db, [held.rowid for held in comments if held.record.author not in known])
+        far = (held for held in comments if held.record.author not in known)
+        remove_records(db, [held.rowid for held in far if not is_of_lead(db, held.record, leads)])
         db.execute("DELETE FROM supplied WHERE item = ?", (item,))
         refresh_item(db, item)
     for row, size in db.execute(

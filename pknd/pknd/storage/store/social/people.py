@@ -180,3 +180,13 @@ def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
 def device_record(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
     row = db.execute("SELECT record FROM device WHERE device = ?", (device,)).fetchone()
     return None if row is None else Cid(row[0])
+
+
+def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
+    """Return the `known_authors` without the leads of whom the user has seen nothing but search results."""
+    hidden = db.execute(
+        "SELECT author FROM lead EXCEPT SELECT author FROM person"
+        " EXCEPT SELECT author FROM supplied WHERE opened EXCEPT SELECT author FROM record"
+        " WHERE head AND item IN (SELECT item FROM record WHERE kind = 'share' AND shown AND author IN near)"
+    )
+    return known_authors(db).difference(author for (author,) in hidden)

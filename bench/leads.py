@@ -1,0 +1,150 @@
+"""What 50,000 summaries of friends' friends cost their holder: queries, lists, an idle hour and the disk.
+
+Anna and her twin have the same 1,000 notes. Her friend Carla has 1,000 friends with 50 public notes each,
+in the same words. All daemons run in this process, on a clock that skips the time without work.
+"""
+
+from __future__ import annotations
+
+import random
+import sqlite3
+import time
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from bench.dealt import Person
+from bench.documents import notes, questions, texts
+from bench.report import Figure
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.model import Record
+from pknd.finding.search.second_try import final_result
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.lookup import lead_counts
+from pknd.storage.store.records.retention import database_bytes
+from pknd.storage.store.social.people import set_opinion
+from tests.support import settling
+from tests.support.inside import Inside
+from tests.support.machines import befriend
+
+_QUERIES = 60
+_HOUR_SECONDS = 3600
+_OWN_NOTES = 1000
+_SYNC_SECONDS = 400
+
+
+def run(people: int = 1000, each: int = 50) -> list[Figure]:
+    with TemporaryDirectory(prefix="pkn-bench-") as folder:
+        return settling.run(_measure(Path(folder), people, each))
+
+
+async def _measure(folder: Path, people: int, each: int) -> list[Figure]:
+    anna, twin, carla = (Inside(name, folder) for name in ("Anna", "Twin", "Carla"))
+    own = notes(_OWN_NOTES)
+    async with anna.running(), carla.running():
+        await carla.config.set("give_leads", "false")
+        await _write(anna, own.values())
+        await befriend(anna, carla)
+        alone = await _idle_hour() / 2
+        await _make_friends(carla, people, each)
+        before = await _idle_hour()
+        size = await anna.env.store.read(database_bytes)
+        await carla.config.set("give_leads", "true")
+        await _await_summaries(anna, people * each)
+        # Carla's part of the increase is charged to Anna too.
+        idle = alone + await _idle_hour() - before
+        size = await anna.env.store.read(database_bytes) - size
+        figures = [
+            Figure("CPU time of an idle hour", 1000 * idle, "ms", beside=("without leads", 1000 * alone)),
+            Figure(f"disk for {people * each:,} summaries", size / 1e6, "MB"),
+        ]
+        async with twin.running():
+            await _write(twin, own.values())
+            await _rest(10)
+            asked = questions(own, _QUERIES)
+            for name, act in (
+                ("a query among one's own notes", partial(_query, prefix="author:me ")),
+                ("a query that leads answer too", partial(_query, prefix="")),
+                ("a list of the newest items", _list),
+            ):
+                with_leads, without = await _in_turns(act, (anna, twin), asked)
+                figures.append(
+                    Figure(f"CPU time of {name}", with_leads, "ms", beside=("without leads", without))
+                )
+    return figures
+
+
+async def _write(home: Inside, written: Iterable[str]) -> None:
+    for text in written:
+        await home.daemon.library.items.publish(PublishRequest(text=f"# {text}", audience="private"))
+
+
+async def _make_friends(carla: Inside, people: int, each: int) -> None:
+    chance, now = random.Random(1), carla.now()
+    bodies = [Person("any").summary(text[:500], 0).body for text in texts()[1].values() if text.strip()]
+
+    def store(db: sqlite3.Connection, records: Sequence[Record]) -> None:
+        set_opinion(db, records[0].author, Trust.TRUSTED, None, now)
+        ingest_many(db, [Arrival(record) for record in records], now=now)
+
+    for number in range(people):
+        person = Person(f"Person {number}")
+        sign = partial(sign_record, author=person.author, key=person.device_key, kind="note")
+        written = [
+            sign(time=now - chance.randrange(365 * 86_400_000), body=chance.choice(bodies))
+            for _ in range(each)
+        ]
+        await carla.env.store.write(partial(store, records=[person.device_record(), *written]))
+    await carla.daemon.social.people.circles_changed(())
+
+
+async def _await_summaries(home: Inside, count: int) -> None:
+    store = home.env.store
+
+    async def have_come() -> bool:
+        return (await store.read(lead_counts)).items >= count
+
+    if not await store.changes.until(have_come, Topic.ITEMS, seconds=_SYNC_SECONDS, gather=1):
+        raise TimeoutError(f"only {await store.read(lead_counts)} have arrived")
+
+
+async def _rest(seconds: int) -> None:
+    for _ in range(0, seconds, 10):
+        await settling.settle(10)
+
+
+async def _idle_hour() -> float:
+    """Return the CPU time of all daemons in an hour, after their pending work."""
+    await _rest(600)
+    began = time.process_time()
+    await _rest(_HOUR_SECONDS)
+    return time.process_time() - began
+
+
+async def _query(home: Inside, words: str, prefix: str) -> None:
+    await final_result(home.daemon.finding.queries.query(QueryRequest(prefix + words, scope=Scope.LOCAL)))
+
+
+async def _list(home: Inside, words: str) -> None:
+    await home.daemon.library.items.listed(ListFilter())
+
+
+async def _in_turns(
+    act: Callable[[Inside, str], Awaitable[None]], homes: Sequence[Inside], asked: Sequence[str]
+) -> list[float]:
+    """Return each home's mean CPU time in ms. They take turns at being first, since they share caches."""
+    spent = dict.fromkeys(homes, 0.0)
+    for home in homes:
+        await act(home, asked[0])
+    for number, words in enumerate(asked):
+        for home in homes[:: 1 if number % 2 else -1]:
+            began = time.process_time()
+            await act(home, words)
+            spent[home] += 1000 * (time.process_time() - began) / len(asked)
+    return [*spent.values()]

@@ -1,0 +1,56 @@
+"""The notice that friends and colleagues learn of the user's friends, and the question after an upgrade."""
+
+from __future__ import annotations
+
+import sys
+
+import click
+
+from pkn_cli.context import App, typed
+from pkn_cli.failures import Failure
+from pkn_cli.output.alerts import is_due
+from pkn_cli.output.amounts import count
+from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_protocol.control.status import (
+    GIVE_LEADS,
+    PARTNERS_LEARN,
+    SET_SETTING,
+    STATUS,
+    LeadsState,
+    SettingRequest,
+    Status,
+)
+
+
+def note_leads(app: App, status: Status | None = None) -> None:
+    """Tell a new home once, and ask an upgraded one. A script does not use up the telling on a terminal."""
+    leads = None if app.json else _state(app, status)
+    if leads is None or not leads.is_default:
+        return
+    if leads.gives is None and can_ask():
+        app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
+        answer = "true" if click.confirm("Name your friends?", err=True) else "false"
+        app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
+        app.note(f"to change it: {typed(f'config set {GIVE_LEADS} true|false')}")
+    elif is_due(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
+        if leads.gives:
+            app.note(f"pkn names your friends to others. {PARTNERS_LEARN}")
+            app.note(f"to prevent that: {typed(f'config set {GIVE_LEADS} false')}")
+        else:
+            app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
+            app.note(f"to allow that: {typed(f'config set {GIVE_LEADS} true')}")
+
+
+def _state(app: App, status: Status | None) -> LeadsState | None:
+    try:
+        return (status or app.client.call(STATUS)).leads
+    except Failure:
+        # A notice must not fail the command. The next one brings it.
+        return None
+
+
+def leads_line(leads: LeadsState | None) -> str:
+    if leads is None or not leads.summaries:
+        return ""
+    summaries = count(leads.summaries, "summary", "summaries")
+    return f"{summaries} by {count(leads.people, 'friend of a friend', 'friends of friends')}, for queries"

@@ -1,0 +1,57 @@
+"""The index without the summaries of leads, for all that is no query of the user (SPEC, Leads)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.catalogue import Catalogue, Group
+from pknd.storage.store.index.changes import changes
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.restricted import ReducedIndex, Remainder
+from pknd.storage.store.records.lookup import OPENED_OR_SHARED
+from pknd.storage.store.social.leads import hidden_leads
+
+_SHOWN = (
+    "SELECT doc, length, lang FROM record INDEXED BY record_head CROSS JOIN document ON doc = record.rowid"  # noqa: S608
+    f" WHERE head AND item IN ({OPENED_OR_SHARED}) AND +author IN lead AND public"
+)
+
+
+class WithoutLeads:
+    """Thread-safe cache of the documents of hidden leads, kept until people or documents change."""
+
+    def __init__(self, catalogue: Catalogue) -> None:
+        self._catalogue = catalogue
+        self._known: tuple[PeopleView, int, Remainder] | None = None
+
+    def index(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
+        if not view.leads:
+            return IndexReader(db)
+        mask, documents, length, languages = self._remainder(db, view)
+        if shown := db.execute(_SHOWN).fetchall():
+            mask, languages = mask.copy(), languages.copy()
+        for doc, its_length, lang in shown:
+            if not mask[doc]:
+                mask[doc] = True
+                documents -= 1
+                length -= its_length
+                languages.add(lang)
+        if not documents:
+            return IndexReader(db)
+        return ReducedIndex(db, Remainder(mask, documents, length, languages))
+
+    def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Remainder:
+        now, known = changes(db), self._known
+        if known is not None and known[0] is view and known[1] == now:
+            return known[2]
+        hidden = hidden_leads(db)
+
+        def is_hidden(group: Group) -> bool:
+            return group.author in hidden and not group.scope
+
+        leads = self._catalogue.subset(db, is_hidden)
+        others = self._catalogue.subset(db, lambda group: not is_hidden(group))
+        remainder = Remainder(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
+        self._known = view, now, remainder
+        return remainder

@@ -1,0 +1,76 @@
+"""The quota of leads: floors for the largest, until there is room again (SPEC, Leads, The quota)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.trust.leads import SPARE_SHARE, lead_cuts
+from pkn_protocol.trust.quotas import Quota
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.retention import cut_records
+from pknd.storage.store.records.sums import held_of
+from pknd.storage.store.social.leads import leads_without_room
+
+
+@value_class
+class LeadQuota:
+    """`lists` has the authors that each partner named. Of these the `leads` share `room` bytes."""
+
+    lists: Collection[frozenset[AuthorId]] = ()
+    leads: Collection[AuthorId] = ()
+    room: int = 0
+
+    def keep(self, db: sqlite3.Connection) -> bool:
+        """Cut leads until their records fit. Tell whether one is now left out wholly."""
+        # These totals include texts, but are far quicker to read than the sums.
+        totals = db.execute("SELECT author, bytes FROM author_total")
+        if sum(size for author, size in totals if author in self.leads) <= self.room:
+            return False
+        sizes = self._sizes(db)
+        cuts = lead_cuts(self.lists, sizes, self.room)
+        left_out = set()
+        for author, allowed in cuts.items():
+            standing = sizes[author] - held_of(db, author).bytes
+            if standing > allowed:
+                left_out.add(author)
+            else:
+                cut_records(db, author, Quota(allowed - standing))
+        self.note_cuts(db, cuts, left_out)
+        return bool(left_out)
+
+    def note_cuts(
+        self, db: sqlite3.Connection, authors: Collection[AuthorId], left_out: Collection[AuthorId] = ()
+    ) -> None:
+        """Remember how much room there was when these leads were cut."""
+        if authors:
+            sizes = self._sizes(db)
+            spare = self.room - sum(size for author, size in sizes.items() if author not in left_out)
+            rows = [(author, spare, author in left_out) for author in authors]
+            db.executemany("REPLACE INTO lead_cut (author, spare, is_left_out) VALUES (?, ?, ?)", rows)
+
+    def liftable(self, db: sqlite3.Connection) -> list[AuthorId]:
+        """Find the authors who were cut when there was clearly less room, or who are leads no more."""
+        cuts = db.execute("SELECT author, spare, is_left_out FROM lead_cut").fetchall()
+        if not cuts:
+            return []
+        spare = self.room - sum(self._sizes(db).values()) - self.room // SPARE_SHARE
+        return [
+            author
+            for author, before, is_left_out in cuts
+            if before < spare or not (is_left_out or author in self.leads)
+        ]
+
+    def _sizes(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
+        # A batch may precede the view that lacks those who were left out.
+        left_out = leads_without_room(db)
+        rows = db.execute("SELECT author, sum(bytes) FROM period_sum WHERE scope = x'' GROUP BY author")
+        return {author: size for author, size in rows if author in self.leads and author not in left_out}
+
+
+def lift_cuts(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> None:
+    """Want all records of these authors again. Any other quota that they have cuts them anew."""
+    for author in authors:
+        db.execute("DELETE FROM floor WHERE author = ?", (author,))
+        db.execute("DELETE FROM lead_cut WHERE author = ?", (author,))

@@ -1,0 +1,81 @@
+"""Leads: the friends of partners, whose public summaries are kept (SPEC, Leads)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import field
+from itertools import chain, islice
+
+from pkn_protocol.channel.messages import MAX_LEADS
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.trust.quotas import circle_cuts
+from pkn_protocol.values import value_class
+
+MAX_PARTNER_TEAM = 32
+"""Members of a team whose writers are partners. A larger team is seldom one of people who know each other."""
+LIST_MS = 30 * 86_400_000
+"""Life of a list without a connection to its device. No deletion reaches its leads' records meanwhile."""
+LEADS_BYTES = 32 * 1024 * 1024
+"""Records of all leads: about 50,000 summaries."""
+LEADS_SHARE = 50
+"""The part of the disk for these records. With their indexes they take five times as much."""
+SPARE_SHARE = 10
+"""A cut frees this part of a lead's share, so that not each new record raises a floor."""
+
+
+@value_class
+class LeadList:
+    """The friends that a partner's device has named, and the time of the last connection to it (ms)."""
+
+    partner: AuthorId
+    device: DeviceId
+    heard: int
+    authors: tuple[AuthorId, ...]
+
+
+@value_class
+class Partners:
+    """The people with whom a user exchanges leads, the friends that she names, and those that each named."""
+
+    people: frozenset[AuthorId] = frozenset()
+    named: tuple[AuthorId, ...] = ()
+    lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
+
+    def named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
+        if person not in self.people:
+            return ()
+        return tuple(islice((friend for friend in self.named if friend != person), MAX_LEADS))
+
+    def leads(self, known: Collection[AuthorId]) -> dict[AuthorId, tuple[AuthorId, ...]]:
+        """Map each listed author who is not `known` to the partners who named them."""
+        leads: dict[AuthorId, tuple[AuthorId, ...]] = {}
+        for partner in sorted(self.lists):
+            for author in self.lists[partner].difference(known):
+                leads[author] = (*leads.get(author, ()), partner)
+        return leads
+
+
+def current_lists(
+    lists: Iterable[LeadList], partners: Collection[AuthorId], now: int
+) -> dict[AuthorId, frozenset[AuthorId]]:
+    """Join the lists of each partner's devices, as far as they hold at `now`."""
+    by_partner: dict[AuthorId, list[tuple[AuthorId, ...]]] = {}
+    for listed in sorted(lists, key=lambda listed: (-listed.heard, listed.device)):
+        if listed.partner in partners and now - listed.heard < LIST_MS:
+            by_partner.setdefault(listed.partner, []).append(listed.authors)
+    return {
+        partner: frozenset(islice(dict.fromkeys(chain(*parts)), MAX_LEADS))
+        for partner, parts in by_partner.items()
+    }
+
+
+def leads_room(max_disk: int) -> int:
+    """Return the bytes for the records of all leads."""
+    return min(LEADS_BYTES, max(0, max_disk) // LEADS_SHARE)
+
+
+def lead_cuts(
+    lists: Iterable[Collection[AuthorId]], sizes: Mapping[AuthorId, int], room: int
+) -> dict[AuthorId, int]:
+    """Find the leads who must lose records, and the bytes that each keeps. `sizes` has each one's bytes."""
+    return {author: size - size // SPARE_SHARE for author, size in circle_cuts(lists, sizes, room).items()}

@@ -1,0 +1,338 @@
+"""Anna, Carla, Bea and Dora stand in a chain. Each keeps the public summaries of two steps."""
+
+# ruff: noqa: F811
+from __future__ import annotations
+
+import itertools
+from urllib.parse import urljoin
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from playwright.sync_api import expect
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.records.ids import parse_cid, parse_did_key
+from pkn_protocol.records.model import Comment, Profile
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.settings import LEADS_BY_DEFAULT
+from pknd.storage.store.social.people import set_opinion
+from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
+from tests.support.chromium import Visit, chromium  # noqa: F401
+from tests.support.harness import running
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
+from tests.support.people import Person
+from tests.support.sizes import examples
+
+slow = pytest.mark.slow
+KILN = "# Kiln\n\nFire the kiln slowly.\n"
+
+
+def found(person, *words):
+    return person.titles(*words, "--local")
+
+
+def records_of(reader, author):
+    [(count,)] = reader.asked_of_disk(
+        "SELECT count(*) FROM record WHERE author = ?", parse_did_key(author.id)
+    )
+    return count
+
+
+def run(work):
+    return Background.current().run(work)
+
+
+def connection(asker, holder):
+    return asker.inside.daemon.network.channel.connections[holder.inside.env.keys.device]
+
+
+def invent(friend, records):
+    """Put records into a person's store, and let her trust their authors."""
+    env = friend.inside.env
+
+    def store(db):
+        for author in {record.author for record in records}:
+            set_opinion(db, author, "trusted", None, env.now())
+        ingest_many(db, [Arrival(record) for record in records], now=env.now())
+
+    run(env.store.write(store))
+    run(friend.inside.daemon.social.people.circles_changed(()))
+    settle(10)
+
+
+def test_two_steps_are_found_offline_and_three_through_a_friend_who_is_awake(chain):
+    anna, carla, bea, dora = chain
+    publish(bea)
+    publish(dora, KILN)
+    bea.publish("# Diary\n\nThe autoclave broke.\n", "--to", "trusted")
+    settle()
+    bea.stop()
+    dora.stop()
+    [hit] = anna.query("kiln", "--timeout", "30")
+    assert (hit["author_name"], hit["through"]) == ("Dora", "Carla")
+    carla.stop()
+    anna.stop()
+    anna.start()
+    [hit] = anna.query("autoclave", "--local")
+    assert (hit["title"], hit["author_name"], hit["through"]) == ("Autoclave", "Bea", "Carla")
+    assert hit["distance"] is None
+    assert found(anna, "autoclve") == found(anna, "autoc*") == ["Autoclave"]
+    assert found(anna, "kiln") == found(anna, '"descale it"') == found(anna, 'autoclave -"a b"') == []
+    assert not anna.query("autoclave", "--local")[0]["have_payload"]
+
+
+@slow
+def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
+    anna, carla, bea, _ = chain
+    anna.pkn("watch", "autoclave", "--save", "machines")
+    own = anna.publish("# My autoclave\n\nDescale it.\n", "--to", "public")
+    settle()
+    before = anna.pkn("status")
+    publish(bea, f"# Autoclave\n\nDescale it, as [Anna](pkn:{own}) says.\n", "--tag", "lab")
+    bea.pkn("comment", bea.query("autoclave", "--author", "Anna")[0]["item"], "Nice autoclave.")
+    settle()
+    assert sorted(found(anna, "autoclave")) == ["Autoclave", "My autoclave"]
+    status = anna.pkn("status")
+    assert (status["leads"]["summaries"], status["leads"]["people"]) == (1, 1)
+    assert [status[key] for key in ("items", "news")] == [before["items"], before["news"]]
+    assert "1 summary by 1 friend of a friend" in anna.run("status").stdout
+    for command in (
+        ("list",),
+        ("tags",),
+        ("who", "autoclave"),
+        ("related", own),
+        ("people",),
+        ("news",),
+        ("show", own),
+    ):
+        printed = anna.run(*command, "--json").stdout
+        assert printed and bea.id not in printed and '"lab"' not in printed, command
+    assert opened(anna, "tag:lab autoclave")["text"].startswith("# Autoclave")
+    assert "Autoclave" in listed(anna) and listed(carla).count("Autoclave") == 1
+    assert "Autoclave" in found(anna, '"descale it as"')
+    assert bea.id in anna.run("people", "--json").stdout
+
+
+@slow
+def test_passages_and_late_words_come_from_the_holder(chain):
+    anna, _, bea, dora = chain
+    filler = " ".join(f"word{number}" for number in range(200))
+    for author, word in (bea, "vinegar"), (dora, "borax"):
+        publish(author, f"# Care of {author.name}\n\n{filler}\n\nRinse it with {word} at the end.\n")
+        for words in word, f'"with {word} at"':
+            [hit] = anna.query(words, "--timeout", "30")
+            assert f"Rinse it with {word}" in hit["passage"]
+        assert not anna.query(f'"{word} rinse"', "--as-typed", "--timeout", "30")
+
+
+@slow
+def test_leads_in_a_small_home_leave_the_users_own_note_in_its_place(chain):
+    anna, _, bea, _ = chain
+    filler = " ".join(f"step{number}" for number in range(150))
+    anna.publish(f"# Tuesday\n\nI descaled the autoclave. The autoclave runs again. {filler}\n")
+    for number in range(30):
+        things = " ".join(f"thing{number}x{other}" for other in range(10))
+        bea.publish(f"# Room {number}\n\nAutoclave, {things}.\n", "--to", "public")
+    settle()
+    assert found(anna, "autoclave")[0] == "Tuesday"
+
+
+@slow
+@pytest.mark.parametrize("ending", ["retraction", "setting", "untrust", "untrust there", "block", "month"])
+def test_leads_end(chain, ending):
+    anna, carla, bea, _ = chain
+    item = publish(bea)
+    assert found(anna, "autoclave") == ["Autoclave"]
+    match ending:
+        case "retraction":
+            bea.pkn("retract", item, "--yes")
+        case "setting":
+            carla.pkn("config", "set", "give_leads", "false")
+        case "untrust":
+            anna.pkn("untrust", "Carla")
+        case "untrust there":
+            carla.pkn("untrust", "Anna")
+        case "block":
+            anna.pkn("block", bea.id, "--yes")
+        case "month":
+            carla.stop()
+            anna.stop()
+            anna.inside.offset += MONTH_MS
+            anna.start()
+    settle()
+    assert found(anna, "autoclave") == listed(anna) == []
+    assert anna.pkn("status")["leads"]["summaries"] == 0
+    assert ending == "block" or records_of(anna, bea) == 0
+
+
+@slow
+def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_stays(chain):
+    anna, carla, bea, _ = chain
+    publish(bea)
+    publish(bea, KILN)
+    opened(anna)
+    anna.stop()
+    carla.pkn("config", "set", "give_leads", "false")
+    settle()
+    anna.start()
+    anna.connect(carla)
+    settle(200)
+    assert found(anna, "autoclave kiln") == listed(anna) == ["Autoclave"]
+    assert anna.query("autoclave", "--local")[0]["author_name"] == "Bea"
+
+
+@slow
+def test_a_thousand_invented_people_displace_nobody_and_reach_no_inbox(chain, tmp_path):
+    anna, _, bea, _ = chain
+    anna.pkn("config", "set", "max_disk", "16 MiB")
+    anna.pkn("watch", "pills", "--save", "pills")
+    own = parse_cid(publish(anna, "# Headaches\n"))
+    publish(bea)
+    with running(mallory := InsideNode("Mallory", tmp_path)):
+        link(anna, mallory)
+        settle()
+        news, now = anna.pkn("status")["news"], anna.inside.now()
+        crowd = [Person(f"invented {number}") for number in range(1000)]
+        records = [person.device_record() for person in crowd]
+        records += [person.note(f"Pills of {person.name}", time=now - 1000) for person in crowd]
+        records += [
+            person.record("comment", Comment(own, "Pills"), item=own, time=now) for person in crowd[:50]
+        ]
+        invent(mallory, records)
+        [(size,)] = anna.asked_of_disk("SELECT total(length(block)) FROM record WHERE author IN lead")
+        assert 0 < size <= 16 * 2**20 // 50
+        assert found(anna, "autoclave") == ["Autoclave"]
+        assert anna.pkn("status")["news"] == news and listed(anna) == ["Headaches"]
+        received = anna.inside.daemon.network.sync.records(mallory.inside.env.keys.device)
+        settle(130)
+        assert anna.inside.daemon.network.sync.records(mallory.inside.env.keys.device) == received
+
+
+@slow
+def test_a_note_below_a_floor_opens_and_the_floor_goes_with_trust(chain):
+    anna, carla, bea, _ = chain
+    anna.pkn("config", "set", "max_disk", "16 MiB")
+    publish(bea)
+    env, filler = bea.inside.env, "x" * 270
+    author = Person("Bea")
+    author.author, author.device = env.keys.author, env.keys.device_key
+    notes = [author.note(f"Diary {number}", time=env.now() + number, excerpt=filler) for number in range(700)]
+    run(env.store.write(lambda db: ingest_many(db, [*map(Arrival, notes)], now=env.now())))
+    settle(70)
+    assert found(anna, "autoclave") == [] and 400 < anna.pkn("status")["leads"]["summaries"] < 700
+    assert "vinegar" in opened(anna)["text"]
+    anna.trust(bea)
+    settle(70)
+    assert anna.pkn("status")["items"] == carla.pkn("status")["items"] == 701
+
+
+@slow
+def test_colleagues_give_leads_but_readers_get_none_and_colleagues_are_not_named(tmp_path):
+    anna, carla, bea, guest = people = [InsideNode(n, tmp_path) for n in ("Anna", "Carla", "Bea", "Guest")]
+    with running(*people):
+        link(carla, bea)
+        carla.pkn("team", "new", "lab")
+        anna.pkn("join", carla.run("invite", "--team", "lab").stdout.strip())
+        guest.pkn("join", carla.run("invite", "--team", "lab", "--reader").stdout.strip())
+        publish(bea)
+        publish(anna, KILN)
+        assert found(anna, "autoclave") == ["Autoclave"]
+        assert records_of(guest, bea) == records_of(bea, anna) == 0
+        anna.pkn("team", "searches", "lab", "off")
+        settle()
+        assert records_of(anna, bea) == 0
+
+
+@slow
+def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_asked(chain):
+    anna, carla, bea, dora = chain
+    notices = [anna.run("trust", dora.id, "--yes").stderr for _ in range(2)]
+    assert ["config set give_leads false" in notice for notice in notices] == [True, False]
+    anna.pkn("untrust", dora.id)
+    run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+    run(carla.inside.daemon.social.people.circles_changed(()))
+    publish(bea)
+    publish(dora, KILN)
+    assert found(anna, "autoclave") == [] and found(carla, "kiln") == ["Kiln"]
+    assert carla.pkn("status")["leads"]["gives"] is None
+    assert carla.pkn("config", "get", "give_leads")["value"] == "false"
+    assert "config set give_leads true" in carla.run("trust", "Anna", "--yes").stderr
+    carla.pkn("config", "set", "give_leads", "true")
+    settle()
+    assert found(anna, "autoclave") == ["Autoclave"]
+
+
+@slow
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
+    tmp_path, chromium, is_upgraded
+):
+    carla, bea = InsideNode("Carla", tmp_path), InsideNode("Bea", tmp_path)
+    laptop = InsideNode("Carla", tmp_path / "laptop")
+    with running(carla, bea):
+        if is_upgraded:
+            run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+        link(carla, bea)
+        run(join(laptop.inside, carla.inside))
+        with running(laptop):
+            laptop.connect(carla)
+            settle()
+            assert laptop.pkn("status")["leads"]["gives"] is (None if is_upgraded else True)
+            page = (visit := Visit(chromium, carla)).page
+            expect(page.locator("#leads")).to_contain_text("learn which of your friends publish")
+            page.get_by_role(
+                "button", name="Name my friends" if is_upgraded else "That’s fine", exact=True
+            ).click()
+            expect(page.locator("#leads")).to_have_count(0)
+            settle()
+            assert laptop.pkn("status")["leads"]["gives"] is True
+            page.goto(urljoin(page.url, "/machine?advanced=1#usual"))
+            page.get_by_label("Name my friends to").select_option("false")
+            with page.expect_response("**/machine"):
+                page.locator("form:has(#give_leads) button").click()
+            settle()
+            assert laptop.pkn("status")["leads"]["gives"] is False
+            visit.close()
+
+
+WORDS = st.lists(
+    st.sampled_from(["garden", "gardener", "gardner", "time sheet", "timesheet", "wing"]),
+    min_size=1,
+    max_size=3,
+)
+QUERIES = ("garden", "gard*", "gardenr", "timesheet", "time sheet", "wing -garden", '"time sheet"')
+
+
+@slow
+def test_a_strangers_answers_do_not_depend_on_leads(chain, tmp_path):
+    anna, carla, _, _ = chain
+    publish(anna, "# Gardens\n\nA wing of the garden.\n")
+    publish(carla, "# Time sheets\n\nThe gardener fills them in.\n")
+    numbers = itertools.count()
+
+    def replies(ids):
+        asks = [m.Ask(bytes(16), words, (), (), (), 0, 1, 10, 31, 65536, 1, 5000) for words in QUERIES]
+        fetches = [
+            m.Fetch((cid,), devices=True, through=way) for cid in ids for way in (None, m.Through(cid))
+        ]
+        return [run(connection(stranger, anna).request(request, timeout_s=30)) for request in asks + fetches]
+
+    @examples(4, 40)
+    @given(st.lists(WORDS.map(" ".join), min_size=2, max_size=5))
+    def check(titles):
+        lead, now = Person(f"lead {next(numbers)}"), anna.inside.now()
+        notes = [lead.note(title, time=now - number) for number, title in enumerate(titles)]
+        records = [lead.device_record(), lead.record("profile", Profile("Lead")), *notes]
+        records.append(lead.retraction(notes[-1].id, time=now))
+        ids = [record.id for record in records]
+        before = replies(ids)
+        invent(carla, records)
+        assert anna.asked_of_disk("SELECT 1 FROM record WHERE id = ?", notes[0].id)
+        assert before[0].hits and replies(ids) == before
+
+    with running(stranger := InsideNode("Stranger", tmp_path)):
+        stranger.connect(anna)
+        settle()
+        check()

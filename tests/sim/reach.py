@@ -1,0 +1,232 @@
+"""`python -m tests.sim.reach GRAPH`: the share of a central index's hits that a query finds.
+
+GRAPH is an edge list: two names a line, perhaps gzipped. Summaries travel for some days by the real sync.
+Then people who are awake ask by its matcher, fan-out and budget, over the connections that they have.
+The central index has all notes within three steps of the asker. The run is made with leads, and without.
+"""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import heapq
+import sqlite3
+import sys
+import time
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import closing
+from itertools import chain
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+
+from bench.documents import COLLECTIONS, collection, is_there, questions, texts
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.fanout import AskPeer, FanOut
+from pkn_protocol.search.patience import PeerCandidate
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS
+from pkn_protocol.search.scoring import claimed_score, relevance_of
+from pknd.finding.search.matching.matcher import Matchers
+from pknd.finding.search.matching.texts import no_text
+from pknd.storage.store.index.restricted import subset_of
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.lookup import Filter
+from tests.sim.graph import FriendGraph, Friends, read_graph
+from tests.sim.node import Node
+from tests.sim.plan import WALL_START_MS
+from tests.support.empty_store import new_database
+
+TOP = 10
+_HIT_BYTES = 340
+"""A hit with its passage."""
+Hits = dict[Cid, float]
+
+
+class Searches:
+    """Queries in a world. All notes lie in one index, of which each person searches their own part."""
+
+    def __init__(self, world: FriendGraph, db: sqlite3.Connection) -> None:
+        self._world = world
+        self._db = db
+        self._matchers = Matchers()
+        records = [*(writer.written[0] for writer in world.writers), *world.notes]
+        db.execute("BEGIN")
+        outcomes = ingest_many(db, [Arrival(record) for record in records], now=WALL_START_MS)
+        self._rows = {record.id: outcome.rowid for record, outcome in zip(records, outcomes, strict=True)}
+
+    def central(self, asker: int, words: str) -> list[Cid]:
+        people = self._world.within(asker, 3)
+        notes = (note.id for note in self._world.notes if self._world.number_of[note.author] in people)
+        return [*self._match(notes, words)]
+
+    def ask(self, asker: Node, words: str) -> list[Cid]:
+        """Run the fan-out in virtual time, and return the first ten."""
+        world = self._world
+        local = self._ranked(asker, self._answer(asker, words, leads=True))
+        promise = defaultdict[AuthorId, float](float)
+        for cid, score in local.items():
+            promise[world.library.by_id[cid].author] += score
+        peers = {world.authors[other].device: world.nodes[other] for other in asker.by_node}
+        candidates = [
+            PeerCandidate(
+                device,
+                peer.author,
+                1,
+                promise[peer.author],
+                knows_others := _knows_others(asker, peer),
+                _rtt_ms(asker, peer),
+                beyond=knows_others,
+            )
+            for device, peer in peers.items()
+        ]
+        fan, now = FanOut(TOP, local), 0.0
+        parts: list[tuple[float, DeviceId, bool, Hits]] = []
+        effects = fan.start(candidates, now)
+        while not fan.finished:
+            for effect in effects:
+                if isinstance(effect, AskPeer):
+                    peer = peers[effect.device]
+                    answers = self._parts(asker, peer, words, effect.budget)
+                    for number, hits in enumerate(answers, start=1):
+                        due = now + 2 * number * _rtt_ms(asker, peer)
+                        heapq.heappush(parts, (due, effect.device, number < len(answers), hits))
+            wake = fan.wake_at(now)
+            if wake is not None and wake < parts[0][0]:
+                now = wake
+                effects = fan.tick(now)
+            else:
+                now, device, more, hits = heapq.heappop(parts)
+                effects = fan.answered(device, self._ranked(asker, hits), now, more=more)
+        return fan.top()
+
+    def _parts(self, asker: Node, peer: Node, words: str, budget: Budget) -> list[Hits]:
+        """Answer and forward as the daemon's responder does (SPEC, Queries, Cost; Leads, Queries)."""
+        own = _best(self._answer(peer, words, leads=True), budget.bytes)
+        unasked = peer.by_node.keys() - asker.by_node.keys() - {asker.number}
+        others = [self._world.nodes[other] for other in sorted(unasked)]
+        others.sort(key=lambda other: (not _knows_others(peer, other), _rtt_ms(peer, other)))
+        if not (others := others[: budget.nodes if budget.hops else 0]):
+            return [own]
+        first = {cid: score for cid, score in own.items() if self._is_near(peer, cid)}
+        heard: Hits = {}
+        share = budget.divided(len(others)).bytes
+        for other in others:
+            for cid, score in _best(self._answer(other, words, leads=False), share).items():
+                heard[cid] = max(score, heard.get(cid, 0.0))
+        second = {cid: score for cid, score in (own | heard).items() if cid not in first}
+        return [first, _best(second, budget.bytes)]
+
+    def _answer(self, node: Node, words: str, *, leads: bool) -> Hits:
+        held = chain.from_iterable(author.records.values() for author in node.store.authors.values())
+        notes = (note.id for note in held if note.is_item and (leads or note.author in node.distances))
+        return self._match(notes, words)
+
+    def _match(self, notes: Iterable[Cid], words: str) -> Hits:
+        """Find the first ten among some notes, each with its relevance."""
+        subset = subset_of(self._db, [self._rows[cid] for cid in notes])
+        matcher, wanted = self._matchers.within(self._db, subset, no_text), Filter(now=WALL_START_MS)
+        found = matcher.match(
+            matcher.interpret(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
+        )
+        return {
+            hit.held.record.id: claimed_score(relevance_of(hit.rank.score, found.statistics), 1.0)
+            for hit in found.hits[:TOP]
+        }
+
+    def _ranked(self, asker: Node, hits: Hits) -> Hits:
+        supplied = DEFAULT_WEIGHTS.distance[2]
+        return {cid: score if self._is_near(asker, cid) else score * supplied for cid, score in hits.items()}
+
+    def _is_near(self, node: Node, note: Cid) -> bool:
+        return self._world.library.by_id[note].author in node.distances
+
+
+def _best(hits: Mapping[Cid, float], max_bytes: int) -> Hits:
+    count = min(TOP, (max_bytes - 64) // _HIT_BYTES)
+    return dict(sorted(hits.items(), key=lambda hit: -hit[1])[:count])
+
+
+def _rtt_ms(node: Node, peer: Node) -> float:
+    return 2 * node.by_node[peer.number].connection.delay
+
+
+def _knows_others(node: Node, peer: Node) -> bool:
+    has_leads = not node.neighbours.issuperset(node.people.partners.lists.get(peer.author, ()))
+    return has_leads or node.sync.wants_others(node.by_node[peer.number].number)
+
+
+def measure(
+    friends: Friends, notes: Sequence[str], queries: Collection[str], *, leads: bool, awake: float, days: int
+) -> dict[str, float]:
+    """Return shares by name: of the summaries that have arrived after each day, and of the hits found."""
+    world, figures = FriendGraph(friends, notes, leads=leads), {}
+    for day in range(1, days + 1):
+        world.live_a_day(awake)
+        for steps in 1, 2:
+            figures[f"summaries of step {steps} held after day {day}"] = world.arrived(steps)
+    if world.meter.closed:
+        raise AssertionError(f"connections were closed for faults: {world.meter.closed}")
+    chance, askers = Random(2), [node for node in world.nodes if node.up]
+    due, found = Counter[str](), Counter[str]()
+    with TemporaryDirectory() as folder, closing(new_database(Path(folder) / "pkn.db")) as db:
+        searches = Searches(world, db)
+        for words in queries:
+            asker = chance.choice(askers)
+            shown = searches.ask(asker, words)
+            near = [world.within(asker.number, steps) for steps in (1, 2)]
+            for cid in searches.central(asker.number, words):
+                author = world.number_of[world.library.by_id[cid].author]
+                step = 3 - sum(author in people for people in near)
+                for name in "central first ten found", f"of these at step {step}":
+                    due[name] += 1
+                    found[name] += cid in shown
+    return figures | {name: found[name] / due[name] for name in sorted(due)}
+
+
+def _material(notes: int, queries: int, chance: Random) -> tuple[list[str], list[str]]:
+    """Draw notes and judged queries from the public collections, or else invent them."""
+    public = [collection(name) for name in COLLECTIONS if is_there(name)]
+    documents = [text for part in public for text in part.documents.values()] or [*texts()[1].values()]
+    drawn = chance.sample(documents, min(notes, len(documents)))
+    judged = [text.replace('"', " ").replace("-", " ") for part in public for text in part.queries.values()]
+    return drawn, chance.choices(judged or questions(texts()[1], queries), k=queries)
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.sim.reach",
+        description=__doc__,
+        epilog="example: python -m tests.sim.reach friends.txt.gz --people 500 --awake 0.3",
+        formatter_class=argparse.ArgumentDefaultsHelpFormatter,
+    )
+    parser.add_argument("graph", type=Path, metavar="GRAPH")
+    parser.add_argument("--people", type=int, default=500, help="size of the connected part that is taken")
+    parser.add_argument("--notes", type=int, default=600, help="public notes of all people together")
+    parser.add_argument("--awake", type=float, default=0.3, help="the part of a day that a person is awake")
+    parser.add_argument("--days", type=int, default=3, help="days for which summaries travel")
+    parser.add_argument("--queries", type=int, default=100, help="queries at the end of the last day")
+    options = parser.parse_args(arguments)
+    if not options.graph.is_file():
+        parser.error(f"there is no file {options.graph}")
+    if not 0.1 <= options.awake <= 1 or min(options.days, options.queries, options.notes, options.people) < 1:
+        parser.error("--awake is 0.1 to 1, and the other numbers are at least 1")
+    chance = Random(1)
+    friends = read_graph(options.graph, options.people, chance)
+    notes, queries = _material(options.notes, options.queries, chance)
+    print(f"{len(friends)} people with {sum(map(len, friends)) / len(friends):.1f} friends each", flush=True)
+    gc.disable()
+    runs = []
+    for leads in False, True:
+        runs.append(measure(friends, notes, queries, leads=leads, awake=options.awake, days=options.days))
+        print(f"{'with' if leads else 'without'} leads: {time.process_time():.0f} s of CPU", file=sys.stderr)
+        gc.collect()
+    print(f"{'per cent':<40}{'without':>8}{'leads':>8}")
+    for name in runs[0]:
+        print(f"{name:<40}" + "".join(f"{100 * run[name]:8.0f}" for run in runs))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,37 @@
+"""The simulation on a graph file, at a small size."""
+
+import gzip
+from random import Random
+
+import pytest
+
+from tests.sim.graph import FriendGraph, read_graph
+from tests.sim.reach import main
+
+RING = "".join(f"{person} {(person + 1) % 12}\n" for person in range(12))
+
+
+def test_a_connected_part_is_cut_out_of_the_largest(tmp_path):
+    (file := tmp_path / "graph.txt.gz").write_bytes(gzip.compress(f"# a ring\n{RING}a,b\n".encode()))
+    assert sorted(map(len, read_graph(file, 5, Random(1)))) == [1, 1, 2, 2, 2]
+    assert len(read_graph(file, 500, Random(1))) == 12
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("leads", [False, True])
+def test_summaries_travel_two_steps_and_no_further(tmp_path, leads):
+    (file := tmp_path / "graph.txt").write_text(RING)
+    world = FriendGraph(read_graph(file, 12, Random(1)), [f"Note {n}" for n in range(30)], leads=leads)
+    for _ in range(3):
+        world.live_a_day(0.7)
+    assert [world.arrived(steps) for steps in (1, 2, 3)] == [1, leads, 0]
+    assert not world.meter.closed
+
+
+@pytest.mark.slow
+def test_with_most_people_asleep_leads_find_more(tmp_path, capsys):
+    (file := tmp_path / "graph.txt").write_text(RING)
+    assert main([str(file), "--notes", "100", "--queries", "10"]) == 0
+    [line] = [line for line in capsys.readouterr().out.splitlines() if line.startswith("central")]
+    without, with_leads = map(int, line.split()[-2:])
+    assert with_leads > without
