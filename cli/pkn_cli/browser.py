@@ -6,9 +6,11 @@ from urllib.parse import urlsplit
 
 import click
 
+from pkn_cli.output.advised import shell_command
 
-def open_page(address: str, *, program: str) -> None:
-    """Open the address. Without a browser, print it, and say how else to go on with the command `program`."""
+
+def open_page(address: str, *, help_command: str) -> None:
+    """Open the address. Without a browser, print it, and say how else to go on."""
     import webbrowser
 
     if webbrowser.open(address):
@@ -18,5 +20,6 @@ def open_page(address: str, *, program: str) -> None:
     port = urlsplit(address).port
     click.echo("No browser was found on this machine. This address opens pkn once:", err=True)
     click.echo(address)
-    click.echo(f"From another computer, first open a tunnel: ssh -L {port}:127.0.0.1:{port} HOST", err=True)
-    click.echo(f"Or stay in the terminal: {program} --help lists the first steps", err=True)
+    tunnel = shell_command("ssh -L {} HOST", f"{port}:127.0.0.1:{port}")
+    click.echo(f"From another computer, first open a tunnel: {tunnel}", err=True)
+    click.echo(f"Or stay in the terminal: {help_command} lists the first steps", err=True)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -18,14 +19,13 @@ if TYPE_CHECKING:
     from pkn_cli.context import App
 
 _MOST_ITEMS = 50
-_SPECIAL = frozenset(" '\"\\$&();<>|`*?[]{}!#~")
 Words = Iterator[tuple[str, str]]
 
 
 class Completed(click.types.StringParamType):
-    """Text that the shell can complete. `words` yields the values, each with a help text."""
+    """Text that the shell can complete. `words` yields the values for a beginning, each with a help text."""
 
-    def __init__(self, words: Callable[[App], Words]) -> None:
+    def __init__(self, words: Callable[[App, str], Words]) -> None:
         self._words = words
 
     def shell_complete(
@@ -40,9 +40,10 @@ class Completed(click.types.StringParamType):
         app = App(ctx.find_root().params.get("home"))
         try:
             return [
-                CompletionItem(_typed(harmless(word)), help=harmless(about))
-                for word, about in self._words(app)
-                if word.casefold().startswith(incomplete.casefold())
+                CompletionItem(_typed(word), help=harmless(about))
+                for word, about in self._words(app, incomplete)
+                # A name with replaced characters would name nothing.
+                if word.casefold().startswith(incomplete.casefold()) and harmless(word) == word
             ]
         except Failure:
             # An error would stand in the middle of the line that the user types.
@@ -50,24 +51,29 @@ class Completed(click.types.StringParamType):
 
 
 def _typed(word: str) -> str:
-    """Escape a word for bash, which takes completions as they are. Other shells escape them.
+    """Escape a word for click's script for bash, which users may have saved. It takes one backslash away."""
+    from pkn_cli.shells import escaped_for_bash
 
-    click's script for bash reads the word once more, which takes one backslash away.
-    """
-    if not os.environ.get("_PKN_COMPLETE", "").startswith("bash"):
+    if os.environ.get("_PKN_COMPLETE") != "bash_complete":
         return word
-    return "".join(f"\\\\{one}" if one in _SPECIAL else one for one in word)
+    return escaped_for_bash(word).replace("\\", "\\\\")
 
 
-def _items(app: App, *, trash: bool = False) -> Words:
+def _items(app: App, beginning: str, *, trash: bool = False) -> Words:
+    from pkn_cli.failures import Failure
     from pkn_cli.output.references import item_ref
     from pkn_protocol.control.summaries import ITEMS, ListFilter
+    from pkn_protocol.control.titles import TITLES, TitlesRequest
 
     for item in app.client.call(ITEMS, ListFilter(limit=_MOST_ITEMS, trash=trash)).items:
         yield item_ref(item.item), item.title
+    if beginning:
+        with suppress(Failure):  # An older daemon has no such route.
+            for title in app.client.call(TITLES, TitlesRequest(beginning, trash)).titles:
+                yield title, ""
 
 
-def _people(app: App) -> Words:
+def _people(app: App, _: str) -> Words:
     from pkn_cli.output.references import key_ref
     from pkn_protocol.control.people import PEOPLE
 
@@ -75,21 +81,21 @@ def _people(app: App) -> Words:
         yield person.petname or key_ref(person.id), person.name or ""
 
 
-def _tags(app: App) -> Words:
+def _tags(app: App, _: str) -> Words:
     from pkn_protocol.control.items import TAGS
 
     for tag in app.client.call(TAGS).tags:
         yield tag.tag, ""
 
 
-def _settings(app: App) -> Words:
+def _settings(app: App, _: str) -> Words:
     from pkn_protocol.control.status import SETTINGS
 
     for setting in app.client.call(SETTINGS).settings:
         yield setting.key, setting.meaning
 
 
-def _circles(app: App) -> Words:
+def _circles(app: App, _: str) -> Words:
     from pkn_protocol.control.circles import CIRCLES
 
     for circle in app.client.call(CIRCLES).circles:
@@ -97,20 +103,20 @@ def _circles(app: App) -> Words:
             yield circle.name, "a team"
 
 
-def _audiences(app: App) -> Words:
+def _audiences(app: App, beginning: str) -> Words:
     from pkn_cli.failures import Failure
 
     yield "trusted", "the people you trust"
     yield "public", "everybody"
     yield "private", "only you"
     with suppress(Failure):
-        yield from _circles(app)
-        yield from _people(app)
+        yield from _circles(app, beginning)
+        yield from _people(app, beginning)
 
 
 COMPLETED = {
     **dict.fromkeys(("item", "question", "others", "what", "before", "after"), Completed(_items)),
-    "trashed": Completed(lambda app: _items(app, trash=True)),
+    "trashed": Completed(partial(_items, trash=True)),
     **dict.fromkeys(("person", "people", "author"), Completed(_people)),
     "tags": Completed(_tags),
     **dict.fromkeys(("circle", "team"), Completed(_circles)),

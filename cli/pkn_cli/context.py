@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import click
 
+from pkn_cli.output.advised import program, typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.wrapping import wrapped_for
-from pkn_system import system
 
 if TYPE_CHECKING:
     from pkn_cli.client import ControlClient
@@ -25,13 +25,6 @@ WRITTEN = "pkn.written"
 
 class Answered(Exception):
     """End of a command that has printed its JSON."""
-
-
-def typed(command: str = "") -> str:
-    """Return a command as the user has to type it for the home of the running command."""
-    context = click.get_current_context(silent=True)
-    home = context and context.find_root().params.get("home")
-    return (f"pkn --home {system.shell_word(home)} {command}" if home else f"pkn {command}").rstrip()
 
 
 class App:
@@ -59,7 +52,7 @@ class App:
             from pkn_cli.client import ControlClient
 
             self._client = ControlClient(
-                self.home, start_hint=f"start it with: {typed('up')}", warn=self.warn, program=typed()
+                self.home, start_hint=f"start it with: {typed('up')}", warn=self.warn, program=program()
             )
             self._client.awaits_start = self._awaits_start
         return self._client

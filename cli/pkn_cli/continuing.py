@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 import click
 
-from pkn_cli.context import typed
 from pkn_cli.folder_names import some_names
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
@@ -37,7 +37,7 @@ def continued_lines(summary: ImportSummary) -> Iterator[str]:
     elif summary.unconfirmed:
         yield (
             f"{_items(summary.unconfirmed)} got a second copy; to continue the first instead, "
-            f"run {typed()} retract --import, then import with --again --continue"
+            f"run {typed('retract --import')}, then import with --again --continue"
         )
     for one in summary.cautions:
         yield f"{short_path(one.path)}: {harmless(one.note)}"

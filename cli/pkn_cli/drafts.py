@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.changes import diff_lines
 from pkn_cli.output.foreign import harmless

@@ -5,25 +5,30 @@ from __future__ import annotations
 import os
 
 from pkn_cli.client import JsonObject, read
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import is_descriptor, path_for_daemon
 from pkn_cli.failures import Failure, no_file
+from pkn_cli.output.advised import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
+from pkn_cli.writing import text_from_stream
 from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, TextState
 
 
-def file_given(source: str | None) -> str | None:
-    """Return the absolute path of a file; None for standard input, or if no file is named.
+def source_given(source: str | None) -> tuple[str | None, str | None]:
+    """Return the absolute path of a named file, or else the text of a named stream.
 
     Raises:
-        Failure: there is no such file.
+        Failure: there is no such file, or the stream has no text.
     """
-    if source is None or source == "-":
-        return None
-    path = os.path.abspath(source)  # noqa: PTH100 - links are the daemon's to judge
+    if source is None:
+        return None, None
+    if source == "-" or is_descriptor(source):
+        return None, text_from_stream(source)
+    path = path_for_daemon(source)
     if not os.path.isfile(path):  # noqa: PTH113
         raise no_file(source, "name a file, or - for standard input")
-    return path
+    return path, None
 
 
 def folder_of_files(change: EditRequest) -> str | None:
@@ -51,6 +56,6 @@ def with_whole_text(app: App, item: str, act: str) -> ItemDetail:
             TextState.UNREACHABLE: "the text is not on this machine, and no online peer has it",
         }.get(detail.text_state, "the content is not a text")
         raise Failure(
-            "no-text", why, f"give the new content as a file: {typed(f'{act} {short_ref(item)} FILE')}"
+            "no-text", why, f"give the new content as a file: {typed('{} {} FILE', act, short_ref(item))}"
         )
     return detail

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import click
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_protocol.amounts import short_list
@@ -41,7 +41,7 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
             + (
                 "this import adds a second copy of each, and --folder PATH keeps them apart"
                 if summary.dry_run
-                else f"each is there twice now; to undo that: {typed()} retract --import"
+                else f"each is there twice now; to undo that: {typed('retract --import')}"
             )
         )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import Failure, no_file
 from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, Message, decode_file
 from pkn_system import system
@@ -13,7 +14,7 @@ from pkn_system import system
 def read_invitation_file(path: Path) -> str:
     """Read the text in which the daemon looks for the invitation. Raises Failure."""
     try:
-        if not path.is_file():
+        if not (path.is_file() or is_descriptor(str(path))):
             raise no_file(str(path))
         with path.open("rb") as file:
             return decode_file(file.read(MOST_FILE_BYTES))

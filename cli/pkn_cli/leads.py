@@ -6,8 +6,9 @@ import sys
 
 import click
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import is_due
 from pkn_cli.output.amounts import count
 from pkn_cli.output.terminal import can_ask, is_terminal
@@ -31,14 +32,14 @@ def note_leads(app: App, status: Status | None = None) -> None:
         app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
-        app.note(f"to change it: {typed(f'config set {GIVE_LEADS} true|false')}")
+        app.note(f"to change it: {typed('config set {} true|false', GIVE_LEADS)}")
     elif is_due(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
         if leads.gives:
             app.note(f"pkn names your friends to others. {PARTNERS_LEARN}")
-            app.note(f"to prevent that: {typed(f'config set {GIVE_LEADS} false')}")
+            app.note(f"to prevent that: {typed('config set {} false', GIVE_LEADS)}")
         else:
             app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
-            app.note(f"to allow that: {typed(f'config set {GIVE_LEADS} true')}")
+            app.note(f"to allow that: {typed('config set {} true', GIVE_LEADS)}")
 
 
 def _state(app: App, status: Status | None) -> LeadsState | None:

@@ -10,8 +10,9 @@ from urllib.parse import unquote, urlsplit
 import click
 
 from pkn_cli.asking import confirm, confirming
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, moment, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -29,7 +30,6 @@ from pkn_protocol.control.mailboxes import (
     MailboxRequest,
 )
 from pkn_protocol.control.people import PERSON
-from pkn_system import system
 
 USER, PASSWORD = "PKN_MAILBOX_USER", "PKN_MAILBOX_PASSWORD"
 
@@ -157,13 +157,13 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
 
 def note_guests(app: App, mailbox: Mailbox) -> None:
     for guest in mailbox.guests:
-        admitting = typed(f"team mailbox {system.shell_word(mailbox.circle)} --admit {guest.id}")
+        admitting = typed("team mailbox {} --admit {}", mailbox.circle, guest.id)
         app.note(f"“{harmless(guest.name)}” asked to join, by a link that has expired")
         app.note(f"until {moment(guest.until)} you can --decline, or: {admitting}")
 
 
 def _naming(team: str) -> str:
-    return typed(f"team mailbox {system.shell_word(team)} PLACE")
+    return typed("team mailbox {} PLACE", team)
 
 
 def _prompt(question: str) -> str:

@@ -14,8 +14,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TextIO
 
-from pkn_cli.context import typed
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.saving import replace_file
 from pkn_protocol.amounts import count
@@ -28,7 +28,7 @@ _KEPT_SECONDS = 7 * 86_400
 _ITEM, _PERSON = "item", "person"
 _CALLED = {_ITEM: "an item", _PERSON: "a person"}
 _LISTER = {_ITEM: "list", _PERSON: "who WORDS"}
-_SHOWS = {_ITEM: "show", _PERSON: "people"}
+_SHOWS = {_ITEM: "show {}", _PERSON: "people {}"}
 
 
 def is_number(number: str) -> bool:
@@ -104,7 +104,7 @@ def _numbered(home: Path, number: str, kind: str) -> str:
         raise Failure(
             "no-such-line",
             f"line {number} of the last list is {_CALLED[listed]}, not {_CALLED[kind]}",
-            f"to see it: {typed(_SHOWS[listed])} {number}",
+            f"to see it: {typed(_SHOWS[listed], number)}",
         )
     return ids[int(number) - 1]
 

@@ -87,7 +87,10 @@ def _usage(error: click.UsageError) -> Failure:
 
 
 def _takes_text(command: click.Command) -> bool:
-    return any(isinstance(one, click.Argument) and one.name == "text" for one in command.params)
+    return any(
+        isinstance(parameter, click.Argument) and parameter.name in ("text", "value", "petname")
+        for parameter in command.params
+    )
 
 
 def _unexpected(error: Exception) -> Failure:

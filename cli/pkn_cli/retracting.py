@@ -11,9 +11,10 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.commenting import comment_named
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item
+from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
 from pkn_cli.output.foreign import harmless
@@ -39,7 +40,6 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.references import without_address
 from pkn_protocol.control.work import RETRACTED, RetractRequest, RetractSummary
-from pkn_system import system
 
 _COMMENT_COLUMNS = 60
 _QUESTIONS = {
@@ -113,14 +113,17 @@ def _unconfirmed(what: tuple[str, ...], request: RetractRequest) -> Failure:
         "--inside-words": request.inside_words,
         "--sections": request.sections,
     }
-    named = (*what, *(() if request.circle is None else ("--team", request.circle)))
-    given = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
+    team = [] if request.circle is None else [request.circle]
+    options = ["--team {}"] if team else []
+    options += [flag for flag, is_on in flags.items() if is_on]
+    pattern = " ".join(["{}", *options])
+    given = shell_command(pattern, what, *team)
     verb, doing = ("erase", "erasing") if _is_erasure(request) else ("retract", "retracting")
     words = "" if request.words is None else "--dry-run shows the hits; with the words on standard input, "
     return Failure(
         "usage",
         f"{doing} {given} cannot be undone, and there is no terminal to ask on",
-        f"{words}confirm with: {typed(f'{verb} {given} --yes')}",
+        f"{words}confirm with: {typed(' '.join([verb, pattern, '--yes']), what, *team)}",
         status=Exit.WRONG_USAGE,
     )
 
@@ -188,7 +191,7 @@ def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> No
     else:
         app.say(f"{item_ref(done.id)}  {_deleted(done.act, done.versions)}")
     if done.moved_to is not None:
-        app.note(f"its new item stays; to retract that too: {typed(f'retract {item_ref(done.moved_to)}')}")
+        app.note(f"its new item stays; to retract that too: {typed('retract {}', item_ref(done.moved_to))}")
     name_former_readers(app, done.former_readers)
     notes = () if was_asked else done.warnings if done.archived and not erase else done.notes
     for line in (*map(harmless, notes), *attachment_lines(done.attachments)):

@@ -6,8 +6,9 @@ from itertools import groupby
 
 from pkn_cli.asking import confirm
 from pkn_cli.client import read
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask

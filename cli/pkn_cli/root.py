@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import redirect_stderr, suppress
 from typing import Any, NoReturn
 
 import click
@@ -16,10 +16,8 @@ from pkn_cli.command import write_examples
 from pkn_cli.context import App
 from pkn_cli.failures import Exit as Status
 from pkn_cli.failures import Failure
+from pkn_cli.flags import flags_among
 from pkn_cli.reporting import run_reported, wants_json
-
-# Commands whose words may begin with a hyphen.
-_TAKE_HYPHENS = frozenset({"query", "search", "find", "watch", "for"})
 
 
 class RootGroup(click.Group):
@@ -42,6 +40,8 @@ class RootGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         typed = args[0]
+        if typed == "help" and ctx.resilient_parsing:
+            return self.resolve_command(ctx, args[1:]) if args[1:] else (None, None, [])
         if typed == "help":
             # pkn help COMMAND is pkn COMMAND --help.
             words = [word for word in args[1:] if word != "--help"]
@@ -49,7 +49,7 @@ class RootGroup(click.Group):
                 click.echo(ctx.get_help())
                 ctx.exit()
             return self.resolve_command(ctx, [*words, "--help"])
-        if typed == "version":
+        if typed == "version" and not ctx.resilient_parsing:
             _print_version(as_json=wants_json(args))
             ctx.exit()
         if resolve(typed) is None and not typed.startswith("-"):
@@ -102,31 +102,32 @@ class RootGroup(click.Group):
         **extra: Any,
     ) -> NoReturn:
         """Run the command line, report errors in one line, and end the process with the exit status."""
-        arguments = _with_long_help(sys.argv[1:] if args is None else list(args))
+        if complete_var or "_PKN_COMPLETE" in os.environ:
+            _complete(self, complete_var or "_PKN_COMPLETE")
+            sys.exit(Status.DONE)
+        arguments = sys.argv[1:] if args is None else list(args)
+        flags = flags_among(self, arguments)
+        arguments = ["--help" if flags.get(place) == "-h" else word for place, word in enumerate(arguments)]
 
         def run() -> None:
-            if complete_var or "_PKN_COMPLETE" in os.environ:
-                super(RootGroup, self).main(arguments, "pkn", complete_var, standalone_mode=False, **extra)
-                return
             # This is click's own main without its handling of broken pipes and Ctrl-C.
             with suppress(Exit), self.make_context(prog_name or "pkn", arguments, **extra) as context:
                 self.invoke(context)
 
-        sys.exit(run_reported(run, as_json=wants_json(arguments)))
+        sys.exit(run_reported(run, as_json="--json" in flags.values()))
 
 
-def _with_long_help(arguments: list[str]) -> list[str]:
-    """`-h` as `--help`. It is no option of its own: in `pkn query drag -h` and `-hot` it excludes a word."""
-    end = arguments.index("--") if "--" in arguments else len(arguments)
-    taking = next((at for at, word in enumerate(arguments[:end]) if word in _TAKE_HYPHENS), None)
-    if taking is not None and arguments[taking : taking + 2] in (["watch", "list"], ["watch", "remove"]):
-        taking = None
+def _complete(root: click.Group, variable: str) -> None:
+    """Answer a shell's request for completions. Any message would land in the line that the user types."""
+    from pkn_cli import shells
 
-    def is_help(at: int) -> bool:
-        alone = taking is not None and at == len(arguments) - 1 and arguments[at - 1] in _TAKE_HYPHENS
-        return at < end and (taking is None or at < taking or alone)
-
-    return ["--help" if word == "-h" and is_help(at) else word for at, word in enumerate(arguments)]
+    instruction = os.environ.get(variable, "")
+    with suppress(Exception), open(os.devnull, "w") as nowhere, redirect_stderr(nowhere):  # noqa: PTH123
+        if instruction.startswith(shells.INSTRUCTION):
+            for line in shells.answer(root, instruction.removeprefix(shells.INSTRUCTION)):
+                click.echo(line)
+        else:
+            click.Group.main(root, [], "pkn", variable, standalone_mode=False)
 
 
 def _nearest(typed: str) -> str:

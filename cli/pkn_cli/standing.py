@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.people import print_person
-from pkn_cli.output.references import person_ref
+from pkn_cli.output.references import person_word
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import Request, Route
 
@@ -28,5 +29,5 @@ def change_standing(
         app.note("you no longer vouch for them")
         undo = dict.fromkeys((*undo, "trust", "vouch"))
     if undo:
-        who = person_ref(now.id, now.petname)
-        app.note("to undo it: " + ", then ".join(typed(f"{one} {who}") for one in undo))
+        who = person_word(now.id, now.petname)
+        app.note("to undo it: " + ", then ".join(typed("{} {}", verb, who) for verb in undo))

@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from pkn_cli.client import JsonObject
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
+from pkn_cli.output.advised import shell_command, typed, unbroken
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.calls import call
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
@@ -84,11 +85,14 @@ def restart_system_unit(app: App, unit: str) -> JsonObject:
     try:
         call("systemctl", "--no-ask-password", "restart", unit)
     except Failure as failure:
-        raise Failure(failure.code, failure.message, f"type: sudo systemctl restart {unit}") from None
+        restart = shell_command("sudo systemctl restart {}", unit)
+        raise Failure(failure.code, failure.message, f"type: {restart}") from None
     for _ in _polls(app.home):
         if (status := _status(app)) is not None:
             return status
-    raise Failure("start-failed", "systemd did not start pknd", f"see: journalctl -u {unit}")
+    raise Failure(
+        "start-failed", "systemd did not start pknd", f"see: {shell_command('journalctl -u {}', unit)}"
+    )
 
 
 def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], None]) -> None:
@@ -192,7 +196,7 @@ def _directly(home: Path, options: Sequence[str], words: str) -> Iterator[_Run]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
     with tempfile.TemporaryFile() as errors, _pipe_with(words) as given:
         process = system.start_apart(
-            [*daemon_command(home), *options],
+            [*daemon_command(home), *_for_argparse(options)],
             stdin=given,
             stdout=subprocess.DEVNULL,
             stderr=errors,
@@ -200,6 +204,15 @@ def _directly(home: Path, options: Sequence[str], words: str) -> Iterator[_Run]:
         yield _Process(process, errors)
         # The daemon keeps running. Without this line Popen would warn about that.
         process.returncode = process.returncode or 0
+
+
+def _for_argparse(options: Sequence[str]) -> list[str]:
+    """Join a name with a leading hyphen to its option, since pknd would take it for another option."""
+    words = list(options)
+    place = words.index("--name") if "--name" in words else None
+    if place is not None and words[place + 1].startswith("-"):
+        words[place : place + 2] = [f"--name={words[place + 1]}"]
+    return words
 
 
 class _Service:
@@ -268,7 +281,7 @@ def stop_daemon(app: App) -> Stopping | None:
         raise Failure(
             "timed-out",
             f"pknd (process {pid}) is still running after {STOP_SECONDS:.0f} s",
-            f"end it with: {system.kill_command(pid)}",
+            f"end it with: {unbroken(system.kill_command(pid))}",
         )
     return stopping
 

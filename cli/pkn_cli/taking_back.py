@@ -7,7 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from pkn_cli.client import JsonObject, read
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -114,10 +115,10 @@ def name_archived(app: App, items: list[str], *, is_erased: bool = False) -> Non
     for item in items:
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
-        refs = " ".join(map(item_ref, items))
-        app.note(f"to bring it back: {typed(f'trash restore {refs}')}")
+        refs = [item_ref(item) for item in items]
+        app.note(f"to bring it back: {typed('trash restore {}', refs)}")
         if not is_erased:
-            app.note(f"to erase it: {typed(f'erase {refs}')}")
+            app.note(f"to erase it: {typed('erase {}', refs)}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -30,6 +30,17 @@ def text_from_stdin() -> str:
     return text
 
 
+def text_from_stream(name: str) -> str:
+    """Read `-`, or a path such as /dev/stdin, as `text_from_stdin` does."""
+    if name == "-":
+        return text_from_stdin()
+    with open(name, "rb") as stream:  # noqa: PTH123
+        text = _decoded(stream.read(TEXT_BYTES + 1), name, "save it as a file and name that")
+    if not text.strip():
+        raise Failure("empty", f"{name} is empty", "check the command that writes it")
+    return text
+
+
 def text_from_file(path: str) -> str:
     """Read a text that the daemon does not read as a file.
 

@@ -157,15 +157,18 @@ class Posix(System):
         return f"{device}-{os.getsid(0)}"
 
     def shell_word(self, text: str) -> str:
+        """Quote so that sh, bash, zsh and fish all read the same word."""
         import shlex
 
-        try:
-            text.encode("utf-8")
-        except UnicodeEncodeError:
-            # A terminal would not hand back the bytes of such a name.
-            octal = "".join(f"\\{byte:03o}" for byte in os.fsencode(text))
-            return f"\"$(printf '{octal}')\""
-        return shlex.quote(text)
+        if not text.isprintable():
+            # A terminal would not hand such characters back, or would obey them.
+            return f"\"$(printf '{''.join(map(_for_printf, text))}')\""
+        if "\\" in text:
+            # fish reads backslashes within single quotes too.
+            return "\\\\".join(part and self.shell_word(part) for part in text.split("\\"))
+        quoted = shlex.quote(text)
+        # zsh expands =name, and fish %self.
+        return f"'{quoted}'" if quoted.startswith(("=", "%")) else quoted
 
     def usual_editor(self) -> str:
         import shutil
@@ -209,3 +212,9 @@ class Posix(System):
             subprocess.run(["/bin/sh", "-c", script, program, path], check=False)
 
         return show
+
+
+def _for_printf(character: str) -> str:
+    if character.isprintable() and character not in "%\\'\"!-":
+        return character
+    return "".join(f"\\{byte:03o}" for byte in os.fsencode(character))

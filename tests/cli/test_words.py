@@ -113,3 +113,21 @@ def test_marks_of_any_kind_lose_no_text(passage: str, places: list[tuple[int, in
 @given(st.text(max_size=60), st.integers(2, 40))
 def test_clipped_text_fits(text: str, most: int) -> None:
     assert display_width(clip(harmless(text), most)) <= most
+
+
+def _tags(letters: str) -> str:
+    return "\U0001f3f4" + "".join(chr(0xE0000 + ord(letter)) for letter in letters) + "\U000e007f"
+
+
+@pytest.mark.parametrize("sign", ["\U0001fa77", "\U0001fae9", _tags("gbsct"), "\u06dd\u0661", "\u0600\u0661"])
+def test_new_emoji_known_flags_and_arabic_signs_print_as_written(sign: str) -> None:
+    assert harmless(f"a {sign}") == harmless(f"a {sign}", prose=True) == f"a {sign}"
+
+
+def test_only_prose_keeps_marks_of_direction_and_nothing_keeps_more() -> None:
+    marks = "\u200e\u200f\u061c"
+    assert (harmless(marks, prose=True), harmless(marks)) == (marks, REPLACEMENT * 3)
+    controls = "\x1b\x9b\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\U000e0001"
+    assert harmless(controls, prose=True) == REPLACEMENT * len(controls)
+    assert harmless(_tags("hide"), prose=True) == "\U0001f3f4" + REPLACEMENT * 5
+    assert harmless(_tags("gbsct") + "\U000e0061", prose=True) == _tags("gbsct") + REPLACEMENT

@@ -15,6 +15,7 @@ import pytest
 from pkn_system import system
 from tests.windows import wine
 
+_SHELLS = ("sh", "bash", "zsh", "fish")
 _PROGRAMS = {
     "dunst": ("dunst", "dbus-daemon", "Xvfb", "xdotool"),
     "avahi": ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare"),
@@ -38,7 +39,7 @@ def _lacks(what: str) -> str | None:
         return None if find_spec(what) else f"{what} has no wheels for this Python and system"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
-    if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate"):
+    if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate", *_SHELLS):
         return None if shutil.which(what) else f"{what} is not installed"
     if what == "pandoc":
         listed = ["pandoc", "--list-input-formats"]

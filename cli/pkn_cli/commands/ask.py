@@ -9,8 +9,9 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
@@ -92,7 +93,7 @@ def ask(
 
 def _name_solved(app: App, question: str) -> None:
     for solved in read(Related, app.client.json(SOLVED_LIKE, SolvedRequest(question))).items:
-        showing = typed(f"show {item_ref(solved.item)}")
+        showing = typed("show {}", item_ref(solved.item))
         app.note(harmless(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
 
 

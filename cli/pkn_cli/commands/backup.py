@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import writable_by_daemon
 from pkn_cli.failures import Exit, Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask, is_terminal
@@ -51,7 +52,7 @@ def backup(
             f"name one, as in: {typed('backup FILE')}",
             status=Exit.WRONG_USAGE,
         )
-    options = ["--file", os.path.abspath(file), *(["--without-files"] if without_files else [])]  # noqa: PTH100
+    options = ["--file", writable_by_daemon(file), *(["--without-files"] if without_files else [])]
     done = run_backup(app, "make", options)
     if app.json:
         app.print_json(done)

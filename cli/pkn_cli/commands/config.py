@@ -11,8 +11,9 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import wait_for_model

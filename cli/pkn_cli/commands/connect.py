@@ -6,7 +6,8 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.commands.peers import print_peer
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import key_ref
 from pkn_protocol.control.people import CONNECT, ConnectRequest, Trust
@@ -33,4 +34,4 @@ def connect(app: App, address: str, identifier: str | None) -> None:
         peer = app.answer(CONNECT, request)
     print_peer(peer)
     if peer.trust is Trust.NONE and peer.author:
-        app.note(f"to trust them: {typed(f'trust {key_ref(peer.author)}')}")
+        app.note(f"to trust them: {typed('trust {}', key_ref(peer.author))}")

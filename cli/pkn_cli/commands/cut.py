@@ -9,10 +9,10 @@ from pkn_cli.asking import widening
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.editing import file_given, with_whole_text
+from pkn_cli.editing import source_given, with_whole_text
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.writing import text_from_editor, text_from_stdin
+from pkn_cli.writing import text_from_editor
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.pages import CUT, CutRequest
 
@@ -38,7 +38,7 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     your own sealed item keeps its readers. More readers need your yes, and do not get the item's title
     and tags.
     """
-    path, text = file_given(source), text_from_stdin() if source == "-" else None
+    path, text = source_given(source)
     if source is None:
         detail = with_whole_text(app, item, "cut")
         item, text = detail.id, text_from_editor(detail.text or "")

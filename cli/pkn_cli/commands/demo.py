@@ -16,9 +16,9 @@ from pkn_cli.context import App
 from pkn_cli.demo import story
 from pkn_cli.demo.people import Person, Step, invented, print_step
 from pkn_cli.demo.prompt import run_prompt
+from pkn_cli.output.advised import shell_command, unbroken
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_system import system
 
 
 @command(
@@ -47,7 +47,7 @@ def demo(app: App, web: bool) -> None:
             app.say(f"{story.OPENING}\n")
         story.play(ada, chiara)
         if web:
-            open_page(ada.json("web", "--no-browser")["url"], program=_command_of(ada))
+            open_page(ada.json("web", "--no-browser")["url"], help_command=_command_of(ada, "--help"))
         if not app.json:
             _stay(app, people, web=web)
     if app.json:
@@ -68,7 +68,7 @@ def _stay(app: App, people: list[Person], *, web: bool) -> None:
         return
     if has_terminal:
         app.say("Your turn, as ada, chiara or bruno. Try: bruno query sourdough")
-    app.say(f"In another terminal: {_command_of(people[0])} news")
+    app.say(f"In another terminal: {_command_of(people[0], 'news')}")
     app.say("Ctrl-C ends the demo, and deletes it.")
     with suppress(KeyboardInterrupt):
         if has_terminal:
@@ -84,8 +84,8 @@ def _wait_for_interrupt() -> None:
         pass
 
 
-def _command_of(person: Person) -> str:
-    return f"{_program()} --home {system.shell_word(str(person.home))}"
+def _command_of(person: Person, word: str) -> str:
+    return unbroken(f"{shell_command('{} --home {}', _program(), str(person.home))} {word}")
 
 
 def _program() -> str:
@@ -94,4 +94,4 @@ def _program() -> str:
     usual = shutil.which("pkn")
     if own is None or (usual is not None and Path(usual).samefile(own)):
         return "pkn"
-    return system.shell_word(own)
+    return own

@@ -11,8 +11,9 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.diagnosis import daemon, machine
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import AlreadyTold, Failure, NotRunning
+from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import print_alert
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless

@@ -12,10 +12,11 @@ from pkn_cli.command import command
 from pkn_cli.commands.ask import CONSENT
 from pkn_cli.commands.move import move_item, move_options
 from pkn_cli.commenting import comment_named
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.drafts import discard
-from pkn_cli.editing import file_given, folder_of_files, with_whole_text
+from pkn_cli.editing import folder_of_files, source_given, with_whole_text
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -131,9 +132,10 @@ def edit(
         raise click.UsageError("--message needs --suggest")
     if tags and no_tags:
         raise click.UsageError("--tag and --no-tags cannot be used together")
+    path, text = source_given(source)
     change = EditRequest(
-        path=file_given(source),
-        text=text_from_stdin() if source == "-" else None,
+        path=path,
+        text=text,
         append=text_from_stdin() if append == "-" else append,
         title=title,
         tags=() if no_tags else tags or None,
@@ -146,7 +148,9 @@ def edit(
     is_folder = item.endswith("/") and (folder is not None or title is not None or is_moving)
     is_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
     if (is_folder or is_moving) and not is_move:
-        raise click.UsageError("a move goes with no other change: edit the item first, then use pkn move")
+        raise click.UsageError(
+            f"a move goes with no other change: edit the item first, then use {typed('move')}"
+        )
     if is_move and (is_folder or is_moving or folder is not None):
         move_item(app, item, folder=folder, title=title, kind=None, **moving)
         return
@@ -185,7 +189,7 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         problem = f"this {harmless(detail.kind)} is not yours, and only {editors} can edit it"
         if detail.reader:
             problem = f"you are a reader in {harmless(detail.audience)}, so you cannot edit it"
-        suggesting = typed(f"edit {item_ref(detail.item)} --suggest")
+        suggesting = typed("edit {} --suggest", item_ref(detail.item))
         raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggesting}")
     # An admin decides on other people's items too, and may still prefer to suggest.
     is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own

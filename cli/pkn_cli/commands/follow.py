@@ -22,10 +22,11 @@ from pkn_cli.commands.import_ import (
     show_failed,
     show_plan,
 )
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.continuing import ask_to_continue, continue_option
 from pkn_cli.failures import Failure
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, span
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields, print_table
@@ -44,7 +45,6 @@ from pkn_protocol.control.folders import (
     ShareKeptRequest,
 )
 from pkn_protocol.control.work import ImportRequest, ImportSummary
-from pkn_system import system
 
 
 @command(
@@ -202,7 +202,7 @@ def _share_kept(app: App, path: str, *, yes: bool) -> None:
 
 def _say_step(app: App, folder: FollowedFolder) -> None:
     if folder.kept_back:
-        step = typed(f"follow {system.shell_word(folder.path)} --share-kept")
+        step = typed("follow {} --share-kept", folder.path)
         app.note(harmless(f"pkn: to share all that waits for your yes: {step}"))
 
 

@@ -14,8 +14,9 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import Content
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -25,7 +26,6 @@ from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.saving import mark_download, safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 from pkn_protocol.media_types import suffix_for
-from pkn_system import system
 
 _DEFAULT_SECONDS = 30.0
 _TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "application/toml"})
@@ -114,7 +114,7 @@ def _spare(item: str, output: str) -> None:
     if can_ask():
         confirm(f"Overwrite {harmless(output)}?", otherwise=f"{output} was not changed")
         return
-    again = typed(f"get {short_ref(item)} -o {system.shell_word(output)} --force")
+    again = typed("get {} -o {} --force", short_ref(item), output)
     raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {again}")
 
 
@@ -123,9 +123,9 @@ def _to_terminal(item: str, content: Content) -> None:
         raise Failure(
             "not-for-a-terminal",
             f"a terminal cannot show {content.media_type} ({size(content.size)})",
-            f"write it to a file: {typed(f'get {short_ref(item)} -o FILE')}",
+            f"write it to a file: {typed('get {} -o FILE', short_ref(item))}",
         )
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     for piece in content.pieces():
-        click.echo(harmless(decoder.decode(piece), lines=True), nl=False)
-    click.echo(harmless(decoder.decode(b"", final=True), lines=True))
+        click.echo(harmless(decoder.decode(piece), lines=True, prose=True), nl=False)
+    click.echo(harmless(decoder.decode(b"", final=True), lines=True, prose=True))

@@ -7,7 +7,8 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
 from pkn_cli.output.foreign import harmless
@@ -91,11 +92,11 @@ def history(
         spare=(5, 3),
     )
     if len(found.versions) < found.total:
-        older = typed(f"history {item_ref(found.item)} --page {page + 1}")
+        older = typed("history {} --page {}", item_ref(found.item), page + 1)
         more = f"; for older ones: {older}" if page * PAGE_LENGTH < found.total else ""
         app.note(f"{len(found.versions)} of {count(found.total, 'version')}{more}")
     if (current := sum(one.head for one in found.versions)) > 1:
-        app.note(f"{current} versions are current; to merge them: {typed(f'merge {item_ref(found.item)}')}")
+        app.note(f"{current} versions are current; to merge them: {typed('merge {}', item_ref(found.item))}")
 
 
 def _drop_old(app: App, item: str, *, ask: bool) -> None:

@@ -7,7 +7,8 @@ import click
 from pkn_cli.asking import confirm
 from pkn_cli.command import DefaultGroup
 from pkn_cli.commands.id import show_identity
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -14,10 +13,12 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
+from pkn_cli.descriptors import path_for_daemon
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.deliveries import note_deletions, note_undelivered
 from pkn_cli.output.failed_files import failed_rows
@@ -25,7 +26,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, is_terminal, prose_columns
+from pkn_cli.output.terminal import can_ask, prose_columns
 from pkn_cli.work import run_work
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.work import (
@@ -189,7 +190,9 @@ def import_paths(
 
 
 def absolute_path(path: str) -> str:
-    absolute = os.path.abspath(path)  # noqa: PTH100 - links are the daemon's to judge
+    absolute = path_for_daemon(
+        path, otherwise=f"save it as a file, or publish a text with {typed('publish -')}"
+    )
     if not os.path.lexists(absolute):
         raise no_file(path, what="file or folder")
     return absolute
@@ -469,9 +472,9 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     _few(app, [f"{short_path(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
     _few(app, [f"{short_path(file.path)} waits for your yes: {file.note}" for file in summary.kept_back])
     if summary.kept_back:
-        _note(app, f"to share such a file: {typed('import FILE')}")
+        _note(app, f"to share such a file: {typed('import FILE --to AUDIENCE')}")
     for path in summary.unasked:
-        way = typed(f"{verb} PATH --folder-names")
+        way = typed("{} PATH --folder-names", verb)
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
         _note(app, f"to import and share such a file: {typed('import FILE --again')}")
@@ -484,24 +487,24 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         app,
         [
             f"{short_path(one.path)} is {_fate(one)}, but its earlier item is still for "
-            f"{_readers(one.audience)}; to retract that: {typed(f'retract {item_ref(one.id)}')}"
+            f"{_readers(one.audience)}; to retract that: {typed('retract {}', item_ref(one.id))}"
             for one in left
         ],
         most,
     )
     if 1 < len(left) <= most:
-        refs = " ".join(item_ref(one.id) for one in left)
-        _note(app, f"to retract them all at once: {typed(f'retract {refs}')}")
+        refs = [item_ref(earlier.id) for earlier in left]
+        _note(app, f"to retract them all at once: {typed('retract {}', refs)}")
     elif len(left) > most:
-        _note(app, f"to see the earlier items: {typed(f'list --mine --to {left[0].audience}')}")
+        _note(app, f"to see the earlier items: {typed('list --mine --to {}', left[0].audience)}")
     _few(
         app,
         [
             f"{short_path(one.path)} is gone, but its item stays; "
             + (
-                f"to put it into the trash: {typed(f'trash add {item_ref(one.id)}')}"
+                f"to put it into the trash: {typed('trash add {}', item_ref(one.id))}"
                 if one.in_circle
-                else f"to retract it: {typed(f'retract {item_ref(one.id)}')}"
+                else f"to retract it: {typed('retract {}', item_ref(one.id))}"
             )
             for one in summary.gone
         ],
@@ -516,12 +519,4 @@ def _few(app: App, lines: list[str], most: int = _MOST_SAID) -> None:
 
 
 def _note(app: App, text: str) -> None:
-    """Print a line beside the result. On a terminal no word is broken."""
-    text = f"pkn: {text}"
-    if not is_terminal(sys.stderr):
-        app.note(text)
-        return
-    import textwrap
-
-    for line in textwrap.wrap(text, prose_columns(), break_long_words=False, break_on_hyphens=False):
-        app.note(line)
+    app.note(f"pkn: {text}")

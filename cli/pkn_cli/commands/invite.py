@@ -9,10 +9,11 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import write_invitation_file
 from pkn_cli.leads import note_leads
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, ago, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
@@ -123,7 +124,7 @@ def _hand_out(app: App, reply: JsonObject, *, message: bool, file: Path | None) 
     try:
         saved = None if file is None else str(write_invitation_file(file, written))
     except OSError as error:
-        hint = f"to save the invitation elsewhere: {typed(f'invite show {made.number} --file PATH')}"
+        hint = f"to save the invitation elsewhere: {typed('invite show {} --file PATH', made.number)}"
         raise Failure("system", f"{file} cannot be written: {error.strerror}", hint) from None
     app.result(Invitation, {**reply, "message": written.text, "file": saved})
     print_invitation(app, made, message=written.text if message else None)

@@ -12,18 +12,20 @@ from pkn_cli import options
 from pkn_cli.asking import confirming
 from pkn_cli.client import read
 from pkn_cli.command import PknCommand, command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.leads import note_leads
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.joins import note_searches
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
-from pkn_cli.output.references import person_ref
+from pkn_cli.output.references import person_word
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.readable import offer_privacy
@@ -34,7 +36,6 @@ from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPl
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_file
 from pkn_protocol.invitations.text import is_personal
-from pkn_system import system
 
 
 class _TakingMail(PknCommand):
@@ -99,7 +100,7 @@ def _text_of(given: str) -> str:
         return decode_file(sys.stdin.buffer.read(MOST_FILE_BYTES))
     # A pasted mail may end in the name of its attachment.
     is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given
-    if is_file_name or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
+    if is_file_name or is_descriptor(given) or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
         return read_invitation_file(Path(given))
     return given
 
@@ -127,7 +128,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         print_person(person, key=False)
         app.note("you trust each other now: each can read what the other publishes to trusted people")
         app.note(old_versions_note())
-        app.note(f"to undo it: {typed(f'untrust {person_ref(person.id, person.petname)}')}")
+        app.note(f"to undo it: {typed('untrust {}', person_word(person.id, person.petname))}")
         note_leads(app)
     else:
         _print_problems(found)
@@ -147,10 +148,10 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
 
 
 def _welcome(app: App, circle: Circle) -> None:
-    name, word = harmless(circle.name), system.shell_word(circle.name)
+    name = harmless(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
-    app.note(f"its items are on their way: {typed(f'list --team {word}')}")
+    app.note(f"its items are on their way: {typed('list --team {}', circle.name)}")
     note_searches(app, circle)
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
@@ -159,7 +160,7 @@ def _welcome(app: App, circle: Circle) -> None:
     if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
     else:
-        app.note(f"to publish there by default: {typed(f'config set default_audience {word}')}")
+        app.note(f"to publish there by default: {typed('config set default_audience {}', circle.name)}")
 
 
 def _print_problems(found: Joining) -> None:

@@ -9,10 +9,11 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.drafts import show_drafts
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import id_of, print_items, title_of

@@ -9,15 +9,16 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import EDITED, App, typed
-from pkn_cli.editing import file_given
+from pkn_cli.context import EDITED, App
+from pkn_cli.editing import source_given
 from pkn_cli.editor import open_editor
 from pkn_cli.failures import AlreadyTold, Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import name_of, short_ref
-from pkn_cli.writing import edited_text, editor_at_hand, text_from_file, text_from_stdin
+from pkn_cli.writing import edited_text, editor_at_hand, text_from_file
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.comments import DECLINE
 from pkn_protocol.control.errors import ErrorCode
@@ -102,7 +103,7 @@ def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
     beside = set(detail.heads).difference(detail.shown)
     named = {app.client.call(ITEM.of(one), here).id for one in others} or beside
     if not named or not named <= beside:
-        hint = f"to see its versions: {typed(f'history {short_ref(item)}')}"
+        hint = f"to see its versions: {typed('history {}', short_ref(item))}"
         raise Failure(ErrorCode.CONFLICT, "there is no such version beside the current one", hint)
     refs = [one + FIRST_VERSION * (one == detail.item) for one in (*detail.shown, *sorted(named))]
     if detail.text_state is TextState.WHOLE:
@@ -120,10 +121,8 @@ def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
 
 
 def _text(source: str | None) -> str | None:
-    if source is None:
-        return None
-    path = file_given(source)
-    return text_from_stdin() if path is None else text_from_file(path)
+    path, text = source_given(source)
+    return text if path is None else text_from_file(path)
 
 
 def _ask(app: App, item: str, request: MergeRequest) -> tuple[object, Merged]:
@@ -153,9 +152,9 @@ def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[ob
     descriptor, path = tempfile.mkstemp(prefix="pkn-merge-", suffix=".md")
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:
         file.write(text)
-    versions = " ".join(map(short_ref, merged.merged))
+    versions = [short_ref(version) for version in merged.merged]
     raise Failure(
         "conflicts",
         f"{reason}; nothing was published, and the text is in {path}",
-        f"resolve them there, then: {typed(f'merge {short_ref(item)} {versions} --text {path}')}",
+        f"resolve them there, then: {typed('merge {} {} --text {}', short_ref(item), versions, path)}",
     )

@@ -12,6 +12,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -73,7 +74,7 @@ def move(app: App, item: str, path: str | None, folder: str | None, **given: Any
     if path is not None and folder is not None:
         raise click.UsageError("give only one of PATH and --folder")
     if given["title"] is not None and not item.endswith("/"):
-        raise click.UsageError("--title needs a folder; pkn edit ITEM --title renames an item")
+        raise click.UsageError(f"--title needs a folder; {typed('edit ITEM --title TITLE')} renames an item")
     move_item(app, item, folder=folder if path is None else path, **given)
 
 

@@ -12,9 +12,10 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import id_of
@@ -153,7 +154,7 @@ def _print(app: App, found: News, *, following: bool) -> None:
         )
     for one in found.trusting:
         name = claimed_name(one.name) if one.name else key_ref(one.id)
-        app.advise(f"{name} trusts you; to trust them back: {typed(f'trust {key_ref(one.id)}')}")
+        app.advise(f"{name} trusts you; to trust them back: {typed('trust {}', key_ref(one.id))}")
     numbered = not following and remember_items(app.home, [id_of(line.item) for line in found.lines])
     for number, line in enumerate(found.lines, 1):
         print_news(line, line_number(number, len(found.lines)) if numbered else "")
@@ -175,7 +176,7 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
         if one.ends_links:
             app.advise(f"the links to {circle} no longer work; make a new one for newcomers")
         if one.trusted:
-            untrust = typed(f"untrust {key_ref(one.id)}")
+            untrust = typed("untrust {}", key_ref(one.id))
             app.advise(f"{name} still reads all that you publish to trusted people; to end that: {untrust}")
     for circle, names in newcomers.items():
         app.advise(f"{', '.join(names)} joined {circle}")

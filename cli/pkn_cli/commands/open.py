@@ -12,8 +12,9 @@ from pathlib import Path
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -107,14 +108,14 @@ def _name(item: str, detail: ItemDetail) -> str:
     """
     if not detail.size:
         raise Failure(
-            "no-payload", f"'{detail.title}' has no content", f"to read it: {typed(f'show {item}')}"
+            "no-payload", f"'{detail.title}' has no content", f"to read it: {typed('show {}', item)}"
         )
     endings = _ENDINGS.get((detail.media_type or "").partition(";")[0].strip())
     if endings is None:
         raise Failure(
             "could-run",
             f"pkn does not open {detail.media_type or 'this type'}, because it could run",
-            f"to save it: {typed(f'get {item} --save')}",
+            f"to save it: {typed('get {} --save', item)}",
         )
     name = Path(safe_name(detail.name or detail.title))
     ending = name.suffix.lower()
@@ -128,7 +129,7 @@ def _opener() -> Callable[[Path], None]:
         raise Failure(
             "no-opener",
             f"this system has no {error.filename}",
-            f"to save the content: {typed()} get ITEM --save",
+            f"to save the content: {typed('get ITEM --save')}",
         ) from None
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, fetched, moment, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import advice_on_strangers, standing
@@ -17,7 +18,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, PeerAddress, Peers, PeerState
 
 _ANNOUNCED = {
-    Announcement.OFF: "off ({pkn} config set mdns true turns it on)",
+    Announcement.OFF: "off ({command} turns it on)",
     Announcement.WAITING: "sent; no result yet",
     Announcement.SEEN: "sent; this does not show that the network passes it on",
     Announcement.NOT_SEEN: "sent but not received: this network or a firewall may block multicast",
@@ -59,12 +60,15 @@ def _print_all(app: App, known: Peers) -> None:
     if not known.peers:
         announced = "off, by the setting hidden" if known.hidden else _ANNOUNCED[known.announcement]
         app.say("No peers yet.")
-        hint = known.hint or f"{typed()} connect HOST[:PORT] with the address of another person's machine"
+        hint = known.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's machine"
         # An alert has the cause, and other advice would mislead.
         print_fields(
             [
                 ("listens on", harmless(", ".join(known.listen)) or "no address"),
-                ("announcement", "" if known.alerts else announced.format(pkn=typed())),
+                (
+                    "announcement",
+                    "" if known.alerts else announced.format(command=typed("config set mdns true")),
+                ),
                 *reach_fields(None if known.alerts or known.unreached else known.reach),
                 ("try", "" if known.alerts or known.unreached else harmless(hint)),
             ]

@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person, seen, standing
 from pkn_cli.output.references import person_name, person_ref
@@ -33,7 +34,7 @@ def people(app: App, person: str | None) -> None:
 
 def _print_all(app: App, known: People) -> None:
     if not known.people:
-        app.note(f"no people yet; {typed()} peers shows who is near")
+        app.note(f"no people yet; {typed('peers')} shows who is near")
         return
     print_table(
         ["person", "name", "trust", "items", "devices", "seen", "vouched"],

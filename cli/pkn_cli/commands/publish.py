@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import unicodedata
 from dataclasses import replace
 from typing import Any
@@ -15,14 +14,16 @@ from pkn_cli import options
 from pkn_cli.asking import confirm, widening
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import is_descriptor, path_for_daemon
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
+from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reporting import tell
-from pkn_cli.writing import text_from_stdin, text_given
+from pkn_cli.writing import text_from_stdin, text_from_stream, text_given
 from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
@@ -145,7 +146,7 @@ def _check_stray_words(app: App, what: tuple[str, ...]) -> None:
         if _begins_with_dash(word):
             hint = "an option begins with two plain hyphens, as in --to private"
         elif _is_audience(app, word.removeprefix("to=").removeprefix("=")):
-            hint = f"to choose the readers, write {shlex.join(['--to', word.rpartition('=')[2]])}"
+            hint = f"to choose the readers, write {shell_command('--to {}', word.rpartition('=')[2])}"
         else:
             continue
         raise no_file(word, f"nothing was published; {hint}")
@@ -182,7 +183,8 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
     published = read(Published, reply)
     print_published(app, published)
     if published.item != published.id and not published.unchanged:
-        app.note(f"it was published before; this is its next version: {typed(_history(published))}")
+        history = typed("history {}", item_ref(published.item))
+        app.note(f"it was published before; this is its next version: {history}")
 
 
 def _send_asking(
@@ -208,20 +210,18 @@ def _send(app: App, common: PublishRequest, source: dict[str, Any]) -> JsonObjec
         return app.client.json(PUBLISH, replace(common, **source))
 
 
-def _history(published: Published) -> str:
-    return f"history {item_ref(published.item)}"
-
-
 def _source(what: str, every: tuple[str, ...]) -> dict[str, str]:
     """Return the part of the request that says what to publish: a path, a URL, or `-` for standard input."""
     if what == "-":
         return {"text": "-"}
-    path = os.path.abspath(what)  # noqa: PTH100 - links are the daemon's to judge
+    if is_descriptor(what):
+        return {"text": text_from_stream(what)}
+    path = path_for_daemon(what)
     if os.path.isdir(path):  # noqa: PTH112
         raise Failure(
             "is-a-folder",
             f"{what} is a folder with {_count_files(path)}",
-            f"import it with: {typed(f'import {what}')}",
+            f"import it with: {typed('import {}', what)}",
         )
     if os.path.lexists(path):
         return {"path": path}
@@ -229,8 +229,8 @@ def _source(what: str, every: tuple[str, ...]) -> dict[str, str]:
         return {"url": what}
     words = what if any(map(os.path.lexists, every)) else " ".join(every)
     audience = click.get_current_context().params["audience"]
-    flags = shlex.join(["-m", words, *(["--to", audience] if audience else [])])
-    raise no_file(what, f"to publish these words as a note: {typed()} publish {flags}")
+    as_note = typed("publish -m {} --to {}", words, audience) if audience else typed("publish -m {}", words)
+    raise no_file(what, f"to publish these words as a note: {as_note}")
 
 
 def _count_files(folder: str) -> str:

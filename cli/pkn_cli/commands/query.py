@@ -11,9 +11,10 @@ from click.core import ParameterSource
 from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.hits import corrected, preview, print_hit
@@ -32,7 +33,6 @@ from pkn_protocol.control.query import (
     QueryResult,
     Scope,
 )
-from pkn_system import system
 
 
 @command(
@@ -185,7 +185,7 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
         app.note(harmless("; ".join(result.reach())))
     meant = _did_you_mean(result)
     if not result.hits:
-        alone = "no peer was asked" + ("" if local else f"; {typed()} peers shows who is near")
+        alone = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
         where = asked if result.peers_asked else alone
         app.note(f"nothing found for {result.query!r}; {meant or result.hint or where}")
         _offer_question(app, result)
@@ -198,10 +198,8 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
 
 
 def _offer_question(app: App, result: QueryResult) -> None:
-    # A leading hyphen would make it an option.
-    words = system.shell_word(result.query.lstrip("-"))
     for audience in result.askable:
-        asking = typed(f"ask {words} --to {system.shell_word(audience)} --onward")
+        asking = typed("ask {} --to {} --onward", result.query, audience)
         app.note(harmless(f"to ask {'your friends' if audience == 'trusted' else audience}: {asking}"))
     if result.askable:
         app.note("--onward lets them pass it on to a friend, a colleague or a team, with your name")

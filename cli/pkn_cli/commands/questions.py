@@ -8,7 +8,8 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -89,7 +90,7 @@ def close(app: App, question: str) -> None:
     """
     closed = app.answer(CLOSE.of(question))
     _print_outcome(app, closed, "is closed")
-    app.note(f"to open it again: {typed(f'questions reopen {item_ref(closed.item)}')}")
+    app.note(f"to open it again: {typed('questions reopen {}', item_ref(closed.item))}")
 
 
 @questions.command(

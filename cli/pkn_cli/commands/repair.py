@@ -13,10 +13,11 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting
 from pkn_cli.last_start import last_options
 from pkn_cli.offline import repair_offline
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine

@@ -12,14 +12,15 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import readable_by_daemon
 from pkn_cli.failures import Failure, no_file
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.saving_home import run_backup
-from pkn_system import system
 
 
 @command(
@@ -45,12 +46,13 @@ def restore(app: App, file: str, yes: bool) -> None:
     each peer connects to only one of them. Nothing is lost by that.
     """
     if not os.path.lexists(file):
-        undo = typed(f"trash restore {system.shell_word(file)}")
+        undo = typed("trash restore {}", file)
         raise no_file(file, f"to bring a page back from the trash: {undo}", what="backup file")
+    path = readable_by_daemon(file)
     replace, secret = yes, ""
     while True:
         try:
-            done = _restore(app, file, replace=replace, secret=secret)
+            done = _restore(app, path, replace=replace, secret=secret)
             break
         except Failure as failure:
             if failure.code == "secret-needed" and not secret:
@@ -86,8 +88,7 @@ def restore(app: App, file: str, yes: bool) -> None:
     tell_of_pause(app)
 
 
-def _restore(app: App, file: str, *, replace: bool, secret: str) -> JsonObject:
-    path = os.path.abspath(file)  # noqa: PTH100 - as it was typed
+def _restore(app: App, path: str, *, replace: bool, secret: str) -> JsonObject:
     return run_backup(app, "restore", ["--file", path, *(["--replace"] if replace else [])], secret=secret)
 
 

@@ -7,8 +7,9 @@ import sys
 import click
 
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.service.manager import (
     Manager,
     daemon_command,
@@ -96,7 +97,7 @@ def unit(app: App) -> None:
         return
     app.say(text.rstrip())
     if sys.stdout.isatty():
-        app.note(f"save this as {file}, then: sudo systemctl enable --now {name}")
+        app.note(f"save this as {file}, then: {shell_command('sudo systemctl enable --now {}', name)}")
 
 
 def _require_home(app: App) -> None:
@@ -110,9 +111,8 @@ def _show(app: App, manager: Manager) -> None:
         more = {"system_unit": str(of_system)} if of_system else {}
         app.print_json({"installed": here, "file": str(manager.file) if here else None, **more})
     elif of_system and not here:
-        app.say(
-            f"pknd starts with the system: {of_system}; to end that: sudo systemctl disable {of_system.stem}"
-        )
+        disable = shell_command("sudo systemctl disable {}", of_system.stem)
+        app.say(f"pknd starts with the system: {of_system}; to end that: {disable}")
     elif here:
         app.say(f"pknd starts whenever you log in: {manager.file}")
     else:

@@ -10,8 +10,9 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.detail import detail_lines, reference_of
 from pkn_cli.output.foreign import harmless
@@ -117,14 +118,14 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         app.note(f"last confirmed {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
     if source:
         app.note(
-            f"the content is a web page; to save it: {typed(f'get {reference_of(detail)} -o FILE.html')}"
+            f"the content is a web page; to save it: {typed('get {} -o FILE.html', reference_of(detail))}"
         )
     if others := [one for one in detail.recordings if one.item != detail.item]:
-        app.note(f"to play the recording: {typed(f'open {item_ref(others[0].item)}')}")
+        app.note(f"to play the recording: {typed('open {}', item_ref(others[0].item))}")
     if detail.enclosures > len(others):
-        app.note(f"to download the recording: {typed(f'feed get {reference_of(detail)}')}")
+        app.note(f"to download the recording: {typed('feed get {}', reference_of(detail))}")
     if detail.lost_original is not None:
-        advice = typed(f"get {reference_of(detail)} -o FILE")
+        advice = typed("get {} -o FILE", reference_of(detail))
         app.note(f"pkn: {detail.lost_original}; {advice} looks for a copy")
     elif _is_missing(detail):
         reason = (
@@ -137,9 +138,9 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         what = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"
         )
-        app.note(f"{what}; to open it: {typed(f'open {reference_of(detail)}')}")
+        app.note(f"{what}; to open it: {typed('open {}', reference_of(detail))}")
     elif detail.text_state is TextState.NONE and detail.size:
-        app.note(f"the content is not a text; to open it: {typed(f'open {reference_of(detail)}')}")
+        app.note(f"the content is not a text; to open it: {typed('open {}', reference_of(detail))}")
 
 
 def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
@@ -150,7 +151,7 @@ def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
         (len(detail.backlinks), detail.backlink_count, "links to it"),
     ):
         if shown < total:
-            advice = typed(f"show {reference_of(detail)} --page {following}")
+            advice = typed("show {} --page {}", reference_of(detail), following)
             more = f"; for older ones: {advice}" if (following - 1) * PAGE_LENGTH < total else ""
             app.note(f"there are {total} {what}{more}")
 

@@ -9,8 +9,9 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -106,11 +107,11 @@ def _known(app: App, item: str) -> tuple[str, ...]:
     if found.is_known:
         return found.text.versions
     ref, earlier = item_ref(found.item), found.earlier
-    step = f"read it, and try again: {typed(f'show {ref}')}"
+    step = f"read it, and try again: {typed('show {}', ref)}"
     if earlier is None or not earlier.numbers:
         raise Failure("conflict", f"you have not read {found.text.words} on this machine", step)
     if len(earlier.numbers) == len(found.text.numbers) == 1:
-        step = f"read the changes, and try again: {typed(f'diff {ref} {earlier.numbers[0]}')}"
+        step = f"read the changes, and try again: {typed('diff {} {}', ref, earlier.numbers[0])}"
     raise Failure("conflict", f"you read {earlier.words}, and it has changed to {found.text.words}", step)
 
 

@@ -8,8 +8,9 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.leads import leads_line, note_leads
+from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import is_due, note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.deliveries import note_undelivered

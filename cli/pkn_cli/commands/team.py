@@ -8,9 +8,10 @@ import click
 
 from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.mailboxes import confirm_removal, note_guests, place_of, print_mailbox, stop_mailbox, use_mailbox
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.deliveries import with_deliveries
@@ -45,7 +46,6 @@ from pkn_protocol.control.circles import (
 )
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
-from pkn_system import system
 
 _YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
@@ -83,7 +83,7 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     _changed(app, made := app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
     note_searches(app, made)
     if not people and team is None:
-        app.note(f"to let people join by a link: {typed(f'invite --team {system.shell_word(name)}')}")
+        app.note(f"to let people join by a link: {typed('invite --team {}', name)}")
 
 
 @team.command(
@@ -110,7 +110,7 @@ def list_circles(app: App) -> None:
     for one in found:
         _offers(app, one)
         if not (one.joined or one.continuations):
-            joining = typed(f"team join {system.shell_word(one.name)}")
+            joining = typed("team join {}", one.name)
             app.note(f"{_called(one.owner)} has a team {one.name!r} with you; to be in it: {joining}")
 
 
@@ -143,7 +143,7 @@ def show(app: App, name: str) -> None:
         for line in work_lines(shown.work):
             app.say(line)
         for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
-            accepting = typed(f"team accept {system.shell_word(name)} {key_ref(author)}")
+            accepting = typed("team accept {} {}", name, key_ref(author))
             app.note(f"to let them count: {accepting}")
 
 
@@ -455,14 +455,13 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 
 def _offers(app: App, shown: Circle) -> None:
     for one in shown.continuations:
-        name = system.shell_word(one.name)
         app.note(
             f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
         )
-        app.note(f"to come along: {typed(f'team join {name}')}")
-        app.note(f"to decline: {typed(f'team leave {name}')}")
+        app.note(f"to come along: {typed('team join {}', one.name)}")
+        app.note(f"to decline: {typed('team leave {}', one.name)}")
     if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
-        continuing = typed(f"team continue {system.shell_word(shown.name)}")
+        continuing = typed("team continue {}", shown.name)
         app.note(f"no admin is left; to become one: {continuing}")
 
 
@@ -486,18 +485,18 @@ def _print(app: App, shown: Circle) -> None:
         app.note(line)
     _offers(app, shown)
     for one in shown.returning:
-        who = f"{system.shell_word(shown.name)} {key_ref(one.id)}"
+        key = key_ref(one.id)
         app.note(f"{_called(one)}, a former member, asks to come back; their late changes would then count")
-        app.note(f"to agree: {typed(f'team add {who} --past')}")
-        app.note(f"to decline, and end the team's links: {typed(f'team remove {who}')}")
+        app.note(f"to agree: {typed('team add {} {} --past', shown.name, key)}")
+        app.note(f"to decline, and end the team's links: {typed('team remove {} {}', shown.name, key)}")
     if shown.outdated:
         app.note(
             f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
         )
     if shown.admin and shown.voided:
-        again = f"team add {system.shell_word(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
+        again = typed("team add {} {} --past", shown.name, [member.id for member in shown.voided])
         app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
-        app.note(f"to add them again: {typed(again)}")
+        app.note(f"to add them again: {again}")
 
 
 def _founder(shown: Circle) -> str:

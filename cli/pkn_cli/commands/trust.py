@@ -9,9 +9,10 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.leads import note_leads
+from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
@@ -62,14 +63,14 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
     if found.trust is not Trust.TRUSTED and not now.vouched:
         app.note(
             "if you vouch for them, your other friends keep their public notes and get their public "
-            f"questions; everybody can see a vouch: {typed(f'vouch {key_ref(now.id)}')}"
+            f"questions; everybody can see a vouch: {typed('vouch {}', key_ref(now.id))}"
         )
     if before is not None and before.id != now.id and now.petname == before.petname:
         app.note(f"{key_ref(before.id)} no longer has that name; you do not trust that person")
     if not now.petname:
-        app.note(f"to give them a name: {typed(f'trust {key_ref(now.id)} NAME')}")
+        app.note(f"to give them a name: {typed('trust {} NAME', key_ref(now.id))}")
     elif petname is None and found.petname is None:
-        app.note(f"to change the name: {typed(f'trust {key_ref(now.id)} NAME')}")
+        app.note(f"to change the name: {typed('trust {} NAME', key_ref(now.id))}")
 
 
 def _found(app: App, person: str, *, by_claim: bool) -> Person:

@@ -9,8 +9,9 @@ import click
 from pkn_cli.browser import open_page
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
+from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import note_defaults, note_old_daemon
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
@@ -76,7 +77,7 @@ def up(
     options = _options(name, listen, no_mdns)
     _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks=web)
     if web and not app.json:
-        open_page(app.client.call(OPEN_BROWSER).url or "", program=typed())
+        open_page(app.client.call(OPEN_BROWSER).url or "", help_command=typed("--help"))
 
 
 def _start(

@@ -11,7 +11,9 @@ import click
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.descriptors import is_descriptor, readable_by_daemon
 from pkn_cli.failures import AlreadyTold, Failure, NotRunning, as_failures, no_file
+from pkn_cli.output.advised import shell_command
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -50,6 +52,8 @@ def verify(app: App, item: str | None, text: bool) -> None:
     FILE is from pkn export signatures. Its check needs no daemon, no home and no key, and names the line
     that was changed.
     """
+    if item is not None and is_descriptor(item):
+        item = readable_by_daemon(item)
     start = None if item is None else _start_of(item)
     is_export = start is not None and is_proof(start)
     if item is not None and (is_export or (text and start is None)):
@@ -104,7 +108,7 @@ def _start_of(typed: str) -> bytes | None:
 
 def _no_export(path: str, start: bytes, as_item: Failure | None = None) -> Failure:
     """Refuse a file without signatures. Scripts still get the code and status of the failure `as_item`."""
-    hint = "ask for the .jsonl file from: pkn export signatures ITEM FILE.jsonl"
+    hint = f"ask for the .jsonl file from: {shell_command('pkn export signatures ITEM FILE.jsonl')}"
     if is_table(start):
         message = f"{path} is the table of who has read it, and has no signatures to check"
         return Failure("bad-signatures", message, hint)
@@ -135,8 +139,10 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
             app.say(f"{said}, in {harmless(found.circle)}; its content has the SHA-256 {version.sha256}")
             continue
         app.note(said)
-        shown = harmless(content.decode(errors="replace"), lines=True) if sys.stdout.isatty() else content
-        click.echo(shown, nl=False)
+        if sys.stdout.isatty():
+            click.echo(harmless(content.decode(errors="replace"), lines=True, prose=True), nl=False)
+        else:
+            click.echo(content, nl=False)
     if len(found.versions) > 1:
         app.note("These versions were written at the same time. The signers saw them merged into one text.")
     if text:

@@ -11,8 +11,9 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -119,7 +120,7 @@ def watch_for(
         if is_query:
             raise click.UsageError("--page takes no words, filters, --save or --ready")
         begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
-        app.say(f"watching {_called(begun)}; {typed()} news shows its changes")
+        app.say(f"watching {_called(begun)}; {typed('news')} shows its changes")
         return
     request = WatchRequest(
         query=" ".join(words),
@@ -138,7 +139,7 @@ def watch_for(
         raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
-        app.say(f"{harmless(saved.name)} is saved; {typed()} news shows its matches")
+        app.say(f"{harmless(saved.name)} is saved; {typed('news')} shows its matches")
         app.note("it checks what arrives on this computer, and asks no other")
         return
     _print_matches(app, request, ready=ready)

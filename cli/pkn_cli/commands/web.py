@@ -8,7 +8,8 @@ import click
 
 from pkn_cli.browser import open_page
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, moment
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.tables import print_table
@@ -54,7 +55,7 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
     elif no_browser:
         click.echo(address)
     else:
-        open_page(address, program=typed())
+        open_page(address, help_command=typed("--help"))
 
 
 def _print_pairing(app: App, pairing: Pairing) -> None:

@@ -7,8 +7,8 @@ from importlib.metadata import version
 from ipaddress import ip_address
 from pathlib import Path
 
-from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
+from pkn_cli.output.advised import typed, unbroken
 from pkn_cli.output.amounts import count, span
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import CLOCK, Status
@@ -90,7 +90,7 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
         yield Finding(
             "firewall",
             f"{active[0]} is active, and nobody has connected to your daemon yet",
-            hint=opening(active[0], port),
+            hint=unbroken(opening(active[0], port)),
         )
     else:
         yield Finding("firewall", "peers have come in" if came_in else "none that pkn knows is active")

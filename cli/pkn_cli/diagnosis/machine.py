@@ -8,9 +8,9 @@ import time
 from importlib.util import find_spec
 from pathlib import Path
 
-from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import NotRunning, Starting
+from pkn_cli.output.advised import shell_command, typed, unbroken
 from pkn_cli.output.amounts import moment, size
 from pkn_cli.service.manager import errors_file, installed, system_unit_of
 from pkn_cli.service.ownership import renew_command, take_over_command, takes_over, unit_state
@@ -30,7 +30,7 @@ _CLOCK_SLACK_SECONDS = 3600
 def stopped(home: Path, failure: NotRunning) -> Finding:
     """Say why no daemon answers."""
     unit = system_unit_of(home)
-    start = f"sudo systemctl restart {unit.stem}" if unit else typed("up")
+    start = shell_command("sudo systemctl restart {}", unit.stem) if unit else typed("up")
     file = home / FAILURE_NAME
     try:
         reason, since = file.read_text("utf-8", "replace"), int(file.stat().st_mtime * 1000)
@@ -64,11 +64,11 @@ def keys(home: Path) -> Finding:
         return Finding(
             "keys",
             f"the key of this device is not in {folder}",
-            f"restore a backup with {typed()} restore, or your identity with {typed()} up --recover",
+            f"restore a backup with {typed('restore FILE')}, or your identity with {typed('up --recover')}",
         )
     open_ones = [path for path in sorted(folder.glob("*.key")) if not system.is_private(path)]
     if open_ones:
-        cure = "; ".join(map(system.privacy_command, open_ones))
+        cure = unbroken("; ".join(map(system.privacy_command, open_ones)))
         return Finding("keys", "other users of this machine can read your keys", cure)
     return Finding("keys", "only you can read them")
 
@@ -122,7 +122,8 @@ def _system_unit(home: Path, unit: Path) -> Finding:
         found = f"{unit.name} {problem} your daemon, so nothing restarts it after a crash"
         return Finding("service", found, take_over_command(unit))
     if state is not None and state.has_failed:
-        advice = f"see: journalctl -u {unit.stem}; then: sudo systemctl restart {unit.stem}"
+        log = shell_command("journalctl -u {}", unit.stem)
+        advice = f"see: {log}; then: {shell_command('sudo systemctl restart {}', unit.stem)}"
         return Finding("service", f"{unit.name} has failed", advice)
     if not takes_over(unit):
         found = f"{unit} is from an earlier pkn, and fails if your daemon runs already"

@@ -8,7 +8,8 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.foreign import harmless
 from pkn_protocol.control.status import Status
@@ -33,7 +34,7 @@ def note_defaults(app: App, status: Status) -> None:
     """Tell each default once. A script does not use up the telling on a terminal."""
     for default in status.defaults:
         if is_due(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
-            change = typed(f"config set {default.setting} {default.other_value}")
+            change = typed("config set {} {}", default.setting, default.other_value)
             app.note(f"{default.text}; to prevent that: {change}")
 
 

@@ -33,7 +33,7 @@ def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator
 
 def diff_lines(diff: str) -> Iterator[str]:
     """Yield the lines to print. Without colours that is the diff itself."""
-    lines = harmless(diff, lines=True).split("\n")[:-1]
+    lines = harmless(diff, lines=True, prose=True).split("\n")[:-1]
     if not coloured():
         yield from lines
         return

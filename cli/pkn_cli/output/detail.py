@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, date, moment, size
 from pkn_cli.output.changes import suggestion_lines
 from pkn_cli.output.foreign import harmless
@@ -82,7 +82,7 @@ def detail_lines(
         yield from ("", dim(f"(this file {what}: {harmless(outcome.reason)})"))
     if item.text_state is TextState.CUT:
         yield ""
-        yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"
+        yield f"(cut here; to get the whole text: {typed('get {} -o FILE', reference_of(item))})"
     if item.has_page:
         yield ""
         yield dim("From the page:" if item.page_text is None else "The page, as you saved it:")
@@ -295,7 +295,7 @@ def _thread_lines(
             yield from _note_lines(comment.note, notes, indent, every=every)
             yield from (" " * indent + dim(line) for line in conversation_lines(comment))
             if decides and comment.suggestion is not None and comment.suggestion.state == "open":
-                yield dim(f"to accept it: {typed()} merge {item_ref(comment.id)}; or add --decline")
+                yield dim(f"to accept it: {typed('merge {}', item_ref(comment.id))}; or add --decline")
     if folded := [comment for comment in comments if comment.id not in shown]:
         strangers = sum(map(is_by_stranger, folded))
         some = f", {strangers}" if strangers < len(folded) else ""

@@ -113,7 +113,7 @@ def marked_lines(passage: str, marks: Sequence[Mark]) -> list[str]:
 
     Making it harmless changes characters one for one, so the marks stay where they were.
     """
-    text = harmless(passage)
+    text = harmless(passage, prose=True)
     on, off = (BOLD_ON, BOLD_OFF) if coloured() else ("**", "**")
     pieces, at = [], 0
     for mark in sorted(marks, key=lambda mark: mark.start):

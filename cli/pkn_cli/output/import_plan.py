@@ -10,6 +10,7 @@ from pathlib import PurePath
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import display_width
+from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, PlannedFile
 from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
@@ -148,9 +149,7 @@ class _Places:
         return f"  {name}{' ' * (width - display_width(name))}{_files(files):>14}"
 
     def wrapped(self, text: str, *, indent: str = "  ") -> Iterator[str]:
-        import textwrap
-
-        yield from textwrap.wrap(text, self._columns, initial_indent=indent, subsequent_indent=indent)
+        yield from (indent + line for line in wrap(text, self._columns - len(indent)))
 
 
 def _tail(text: str, most: int) -> str:

@@ -67,7 +67,7 @@ def _add(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, styled: bool) 
             inner = f"{style} {_STYLES.get(node.type, '')}"
             text.append(mark)
             # Entities are decoded by now: &#8238; was harmless in the source.
-            content = harmless(node.content, lines=node.type == "formula")
+            content = harmless(node.content, lines=node.type == "formula", prose=True)
             text.append(_HTML_BREAK.sub("\n", content) if node.type == "text" else content, inner)
             _add(text, node.children, inner, styled)
             text.append(mark)

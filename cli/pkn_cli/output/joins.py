@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.leads import note_leads
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JOINS, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE
-from pkn_system import system
 
 
 def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
@@ -24,7 +24,7 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
     for join in joins:
         is_team = join.kind == "circle"
         if is_team and join.ended:
-            forgetting = typed(f"join --give-up {join.number}")
+            forgetting = typed("join --give-up {}", join.number)
             app.note(f"your request to join a team has ended: {join.ended}; {forgetting} forgets it")
         elif join.knocking and join.late:
             app.note(f"your request to join a team waits in the mailbox. {GUEST_IS_LATE}")
@@ -39,5 +39,5 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
 def note_searches(app: App, team: Circle) -> None:
     if team.searches and team.team is None:
         app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
-        app.note(f"to keep them from it: {typed(f'team searches {system.shell_word(team.name)} off')}")
+        app.note(f"to keep them from it: {typed('team searches {} off', team.name)}")
         note_leads(app)

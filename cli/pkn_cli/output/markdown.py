@@ -52,7 +52,7 @@ def rendered(
 
     Returns None for a text without Markdown, and for one that is nested too deep or has too many cells.
     """
-    tokens = _parse(harmless(text, lines=True))
+    tokens = _parse(harmless(text, lines=True, prose=True))
     if any(token.level >= _MOST_NESTING - 1 for token in tokens) or not (
         tokens and (targets or any(map(_is_markup, tokens)))
     ):
@@ -156,7 +156,7 @@ class _Page:
             case "hr":
                 return [Text("─" * width, QUIET)]
             case _:
-                return wrapped(Text(harmless(node.content, lines=True)), width)
+                return wrapped(Text(harmless(node.content, lines=True, prose=True)), width)
 
     def _inline(self, node: SyntaxTreeNode) -> Text:
         return inline_text(node, styled=self._styled)
@@ -184,7 +184,7 @@ class _Page:
         return lines
 
     def _code(self, node: SyntaxTreeNode, width: int) -> list[Text]:
-        code = harmless(node.content, lines=True).rstrip("\n").expandtabs(4)
+        code = harmless(node.content, lines=True, prose=True).rstrip("\n").expandtabs(4)
         language = node.info.split(" ")[0] if node.type == "fence" else ""
         text = Text(code)
         if self._styled and language and len(code) <= _MOST_CODE:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import time
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine

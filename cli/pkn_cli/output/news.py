@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
@@ -122,7 +122,7 @@ def _about(line: NewsLine) -> list[str]:
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
         facts.append(f"by {writers_of(line.item)}")
     if line.since is not None and line.count == 1:
-        facts.append(f"{typed()} diff {ref_of(line.item)} {line.since}")
+        facts.append(typed("diff {} {}", ref_of(line.item), line.since))
     elif line.watched:
         facts.append("watched")
     if line.watches and line.reason is not NewsReason.MATCH:

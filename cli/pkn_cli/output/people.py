@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import claimed_name, distance_name, key_ref, person_name
@@ -70,7 +70,7 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
         return f"{len(strangers)} strangers are online; {why}: {typed('trust PERSON')}"
     [(key, peer)] = strangers.items()
     name = person_name(peer.petname, peer.name) or key_ref(key)
-    return f"{name} is online, but a stranger; {why}: {typed(f'trust {key_ref(key)}')}"
+    return f"{name} is online, but a stranger; {why}: {typed('trust {}', key_ref(key))}"
 
 
 def seen(person: Person) -> str:

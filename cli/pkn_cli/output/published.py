@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.deliveries import note_written
 from pkn_cli.output.foreign import harmless
@@ -32,7 +33,7 @@ def print_published(app: App, item: Published) -> None:
         and item.kind != "comment"
         and not item.unchanged
     ):
-        drop = typed(f"history {item_ref(item.item or item.id)} --drop-old")
+        drop = typed("history {} --drop-old", item_ref(item.item or item.id))
         app.note(f"its old versions stay readable; to drop them: {drop}")
 
 
@@ -56,7 +57,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     if written.audience == "trusted" and written.readers == 0:
         app.note(
             "you trust nobody yet; each person whom you trust or invite later can read it; "
-            f"to keep it to yourself: {typed(f'move {item_ref(written.item)} --to private')}"
+            f"to keep it to yourself: {typed('move {} --to private', item_ref(written.item))}"
         )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import item_ref

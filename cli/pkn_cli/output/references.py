@@ -9,7 +9,6 @@ from pkn_cli.output.foreign import harmless
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import Contributor, ItemSummary
-from pkn_system import system
 
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
@@ -32,9 +31,9 @@ def item_ref(identifier: str) -> str:
 
 
 def short_ref(reference: str) -> str:
-    """Shorten the id in a reference, which may name a version. A title gets its quotes."""
+    """Shorten the id in a reference, which may name a version."""
     identifier, mark, number = reference.partition(VERSION_MARK)
-    return system.shell_word(item_ref(identifier) + mark + number)
+    return item_ref(identifier) + mark + number
 
 
 def version_ref(identifier: str, item: str, *, current: bool) -> str:
@@ -53,8 +52,13 @@ def key_ref(person: str) -> str:
     return harmless(person[len(_PERSON) : len(_PERSON) + _PERSON_CHARS])
 
 
+def person_word(person: str, petname: str | None) -> str:
+    """Return the word for a person in a command: their petname, else the beginning of their key."""
+    return petname or key_ref(person)
+
+
 def person_ref(person: str, petname: str | None) -> str:
-    """Return the petname of a person, quoted where a shell needs it, else the beginning of their key."""
+    """Return that word for a table, quoted where a shell needs it."""
     if not petname:
         return key_ref(person)
     name = harmless(petname)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -55,11 +55,11 @@ def standing_lines(item: ItemDetail) -> Iterator[str]:
             yield f"approved {said}" + (f" · {item_ref(approval.id)}" if approval.by.own else "")
         else:
             difference = (
-                f"; for the difference: {typed()} diff {ref} --approved" if approval.text.numbers else ""
+                f"; for the difference: {typed('diff {} --approved', ref)}" if approval.text.numbers else ""
             )
             yield f"not the approved text: {approval.text.words} was approved {said}{difference}"
     if (own := standing.own) and not own.text.is_current:
-        changes = f"; for the changes: {typed()} diff {ref} --signed" if own.text.numbers else ""
+        changes = f"; for the changes: {typed('diff {} --signed', ref)}" if own.text.numbers else ""
         yield f"you {'signed' if own.mark == READ else 'confirmed'} another text, {own.text.words}{changes}"
     elif own and own.mark == READ:
         yield f"you signed it as read, {moment(own.time)} · {item_ref(own.id)}"
@@ -67,11 +67,11 @@ def standing_lines(item: ItemDetail) -> Iterator[str]:
         if one.waits or one.manages:
             yield _request_words(one, "this" if one.text.is_current or one.waits else one.text.words)
         if one.manages:
-            yield f"{one.signed} of {one.asked} signed; for the names: {typed()} signoff list {ref}"
+            yield f"{one.signed} of {one.asked} signed; for the names: {typed('signoff list {}', ref)}"
     if any(one.waits for one in standing.requests) and item.id in item.heads:
         # The reference names this very version, in case somebody edits meanwhile.
         exact = ref if len(item.shown) > 1 else f"{ref}@1" if item.id == item.item else item_ref(item.id)
-        yield f"when you have read it: {typed()} signoff sign {exact}"
+        yield f"when you have read it: {typed('signoff sign {}', exact)}"
 
 
 def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
@@ -86,7 +86,7 @@ def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
 
 
 def sharing_advice(item: str) -> str:
-    return f"to send it with the present text: {typed(f'signoff remind {item_ref(item)} --share')}"
+    return f"to send it with the present text: {typed('signoff remind {} --share', item_ref(item))}"
 
 
 def shut_out_words(item: str, people: Sequence[Contributor], title: str = "it") -> str:
@@ -110,10 +110,10 @@ def print_record(app: App, record: SignOffRecord) -> None:
     if request is not None and request.shut_out:
         app.note(shut_out_words(record.item, request.shut_out))
     if request is not None and not (request.ended or request.text.is_current):
-        app.note(f"the text has changed; to ask again: {typed(f'signoff request {ref}')}")
+        app.note(f"the text has changed; to ask again: {typed('signoff request {}', ref)}")
     for one in record.requests:
         if request is not None and one.id != request.id:
-            command = typed(f"signoff list {ref} --request {item_ref(one.id)}")
+            command = typed("signoff list {} --request {}", ref, item_ref(one.id))
             app.note(f"for {one.text.words}, asked by {_name(one.asker)}, {moment(one.time)}: {command}")
 
 

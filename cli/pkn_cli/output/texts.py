@@ -21,7 +21,7 @@ def text_lines(
     """Lay out a text that is indented by `indent` columns. On a terminal it does not repeat its `title`."""
     room = columns()
     if room is None:
-        return harmless(text, lines=True).rstrip("\n").expandtabs(4).split("\n")
+        return harmless(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
     text = text.replace("\r\n", "\n")
     if markdown:
         text = _without_fields(text)
@@ -38,7 +38,7 @@ def text_lines(
 
 def _as_typed(text: str, room: int) -> Iterator[str]:
     """Yield the lines as they are. A long one is wrapped, and continues below its first word."""
-    for line in harmless(text, lines=True).strip("\n").expandtabs(4).split("\n"):
+    for line in harmless(text, lines=True, prose=True).strip("\n").expandtabs(4).split("\n"):
         yield from wrap(line, room, indent=" " * min(len(line) - len(line.lstrip(" ")), room // 2))
 
 

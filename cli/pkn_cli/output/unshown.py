@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.references import item_ref, name_of
 from pkn_protocol.control.items import ItemDetail
 
 
 def unshown_lines(item: ItemDetail) -> Iterator[str]:
-    merge = f"{typed()} merge {item_ref(item.item)}"
+    merge = typed("merge {}", item_ref(item.item))
     if len(item.heads) > max(len(item.shown), 1):
         heads = ", ".join(map(item_ref, item.heads))
         yield f"{len(item.heads)} current versions: {heads}; to combine them: {merge}"
@@ -22,7 +22,7 @@ def unshown_lines(item: ItemDetail) -> Iterator[str]:
         if len(item.shown) > 1:
             yield f"{len(item.shown)} current versions, and {places}; to choose: {merge}"
         else:
-            yield f"{places}; to choose: {typed()} edit {item_ref(item.item)}"
+            yield f"{places}; to choose: {typed('edit {}', item_ref(item.item))}"
     if item.awaited:
         names = " and ".join(name_of(one, own=one.own) for one in item.awaited)
         yield f"a change by {names} is on its way; this is the text without it"

@@ -1,4 +1,7 @@
-"""Wrapping of prose by display width: at spaces, and between wide characters, whose scripts have none."""
+"""Wrapping of prose by display width: at spaces, and between wide characters, whose scripts have none.
+
+A command that a message advises is never broken, so that it can be pasted.
+"""
 
 from __future__ import annotations
 
@@ -6,13 +9,12 @@ import re
 from itertools import pairwise
 from typing import TextIO
 
+from pkn_cli.output.advised import commands_in
 from pkn_cli.output.terminal import all_narrow, columns, display_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Marks without a width. Foreign text cannot hold them: it was made harmless before."""
-_MARKS = {ord(BOLD_ON): None, ord(BOLD_OFF): None, 3: " "}
-_SPACE = "\x03"
-_COMMAND = re.compile(r"`[^`]+`|(?<=: )pkn [^;]+")
+_MARKS = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
 _SPACES_OR_WORD = re.compile(r" +|[^ ]+")
 
 
@@ -45,12 +47,9 @@ def line_starts(text: str, most: int, *, hanging: int = 0) -> list[int]:
 
 
 def wrapped_for(stream: TextIO, text: str) -> str:
-    """Wrap a message for `stream`. On a terminal no word is broken, and no command that may be copied."""
+    """Wrap a message if `stream` is a terminal."""
     most = columns(stream)
-    if most is None or width_of(text) <= most:
-        return text
-    kept = _COMMAND.sub(lambda found: found[0].replace(" ", _SPACE), text)
-    return "\n".join(wrap(kept, most)).replace(_SPACE, " ")
+    return text if most is None else "\n".join(wrap(text, most))
 
 
 def width_of(text: str) -> int:
@@ -59,6 +58,21 @@ def width_of(text: str) -> int:
 
 
 def _pieces(text: str) -> list[str]:
+    """Split text where a line may end."""
+    pieces: list[str] = []
+    commands = list(commands_in(text))
+    start = 0
+    for piece in _words(text):
+        is_within_command = any(first < start < end for first, end in commands)
+        if is_within_command:
+            pieces[-1] += piece
+        else:
+            pieces.append(piece)
+        start += len(piece)
+    return pieces
+
+
+def _words(text: str) -> list[str]:
     """Split text into runs of spaces, words, and wide characters with their combining ones."""
     words: list[str] = _SPACES_OR_WORD.findall(text)
     if all_narrow(text):

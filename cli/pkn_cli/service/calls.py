@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 
 _SECONDS = 30.0
 
@@ -21,7 +22,7 @@ def call(*command: str) -> str:
         raise Failure(
             "no-service-manager",
             f"this system has no {command[0]}",
-            "let your own start-up script run: pkn up",
+            f"let your own start-up script run: {typed('up')}",
         ) from None
     except subprocess.TimeoutExpired:
         raise Failure("timed-out", f"{' '.join(command)} did not end within {_SECONDS:.0f} s") from None

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from pkn_cli.context import typed
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import shell_command, typed, unbroken
 from pkn_cli.service.calls import call
 
 
@@ -38,9 +38,10 @@ def takes_over(unit: Path) -> bool:
 
 def take_over_command(unit: Path) -> str:
     """Write the command by which a server's unit replaces a daemon that was started by hand."""
-    restart = f"sudo systemctl restart {unit.stem}"
-    return restart if takes_over(unit) else f"{typed('down')}; {restart}"
+    restart = shell_command("sudo systemctl restart {}", unit.stem)
+    return restart if takes_over(unit) else unbroken(f"{typed('down')}; {restart}")
 
 
 def renew_command(unit: Path) -> str:
-    return f"{typed('service unit')} | sudo tee {unit}; sudo systemctl daemon-reload"
+    save = shell_command("sudo tee {}", str(unit))
+    return unbroken(f"{typed('service unit')} | {save}; sudo systemctl daemon-reload")

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pkn_cli.context import typed
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import typed
 from pkn_cli.service.calls import call
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.

@@ -6,6 +6,7 @@ have words of their own.
 
 from __future__ import annotations
 
+import re
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
@@ -15,6 +16,7 @@ from pathlib import Path
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_system import system
+from pkn_system.command_lines import command_line
 
 PROGRAM = ContextVar("PROGRAM", default="pkn")
 """The way in which the user of this request calls `pkn`, perhaps with `--home`."""
@@ -100,6 +102,8 @@ WORDS: Mapping[Step, str] = {
 RECOGNISE_AGAIN = "pkn config recognise-again"
 """For a file's problem, which is stored as text and so cannot carry a step."""
 
+_COMMAND = re.compile(r"`(\S+) ([^`]+)`")
+_FACT = re.compile(r"\{(\w+)\}")
 _PLAIN = frozenset((str, int, float, bool, type(None)))
 """Exact types that hold no next step, as most values of a reply."""
 
@@ -126,22 +130,29 @@ def join_command(invitation: str) -> str:
 
 
 def _command(next_step: NextStep) -> str:
-    facts = {name: system.shell_word(fact) for name, fact in next_step.facts.items()}
-    if next_step.step is Step.FILTER_ITEMS:
-        facts = {"filters": " ".join(_options(next_step.facts))}
-    if next_step.step is Step.REPAIR:
-        facts["installed"] = _program()
     words = WORDS[next_step.step]
     for new, old in () if KNOWS_VERBS.get() else _OLD_SPELLINGS.items():
         words = words.replace(new, old)
-    return words.format(**facts, pkn=PROGRAM.get())
+    return _COMMAND.sub(lambda found: f"`{_written(found[1], found[2], next_step.facts)}`", words)
 
 
-def _options(filters: Mapping[str, str]) -> Iterator[str]:
+def _written(program: str, pattern: str, facts: Mapping[str, str]) -> str:
+    """Write one command of `WORDS` with its facts."""
+    if "{filters}" in pattern:
+        options = list(_filter_options(facts))
+        pattern = pattern.replace("{filters}", " ".join(f"--{name} {{}}" for name, _ in options))
+        values = [value for _, value in options]
+    else:
+        values = [facts[name] for name in _FACT.findall(pattern)]
+    programs = {"{pkn}": PROGRAM.get, "{installed}": _program, "pkn": lambda: "pkn"}
+    return f"{programs[program]()} {command_line(_FACT.sub('{}', pattern), *values)}"
+
+
+def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     for name, value in filters.items():
         # A tag has no spaces, and there may be several.
-        for one in value.split() if name == "tag" else [value]:
-            yield f"--{name} {system.shell_word(one)}"
+        for word in value.split() if name == "tag" else [value]:
+            yield name, word
 
 
 def _program() -> str:

@@ -31,6 +31,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
+from pkn_protocol.control.titles import MAX_TITLES, Titles, TitlesRequest
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -105,6 +106,7 @@ from pknd.social.trust.references import find_author, find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.item_names import titles_beginning
 from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import Filter, Held, items_by_author, listed, tag_counts
 from pknd.storage.store.records.states import current_version, state_of
@@ -566,6 +568,12 @@ class Items:
     async def history(self, ref: str, page: int = 0) -> History:
         view = self._people.view
         return await self._env.store.read(lambda db: history_of(db, find_item(db, ref), view, page))
+
+    async def titles(self, request: TitlesRequest) -> Titles:
+        def work(db: sqlite3.Connection) -> list[str]:
+            return titles_beginning(db, request.beginning, trashed=request.trash, limit=MAX_TITLES)
+
+        return Titles(tuple(await self._env.store.read(work)))
 
     async def tags(self, *, author: str | None, limit: int) -> Tags:
         view = self._people.view

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
-import select
 import signal
 import socket
 import subprocess
@@ -17,6 +15,7 @@ import psutil
 import pytest
 
 from tests.support.harness import wait_for
+from tests.support.shells import read_until
 
 DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
@@ -126,14 +125,6 @@ def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path
         demo.send_signal(signal.SIGHUP)
         read_until(master, "folder is deleted")
     os.close(master)
-
-
-def read_until(terminal: int, pattern: str) -> str:
-    shown = b""
-    while not re.search(pattern.encode(), shown):
-        assert select.select([terminal], [], [], MOST_SECONDS)[0], shown
-        shown += os.read(terminal, 65536)
-    return shown.decode(errors="replace")
 
 
 @pytest.mark.slow

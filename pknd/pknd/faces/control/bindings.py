@@ -44,6 +44,7 @@ from pkn_protocol.control import (
     sign_offs,
     status,
     summaries,
+    titles,
     work,
 )
 from pkn_protocol.control.items import EditRequest, ItemDetail
@@ -264,6 +265,7 @@ def _finding(router: Router, to: Services) -> None:
     bind(drafts.DRAFTS, to.library.drafts.listed)
     bind(drafts.DISCARD_DRAFT, to.library.drafts.discard)
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
+    bind(titles.TITLES, to.library.items.titles)
     bind(query.QUERY, to.finding.queries.query)
     router.bind_any(discovering.WHO, to.finding.discovering.who, whole=False)
     router.bind_any(discovering.SOLVED_LIKE, to.finding.discovering.solved_like, whole=False)

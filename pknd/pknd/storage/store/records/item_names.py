@@ -11,6 +11,7 @@ from unicodedata import normalize
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import former_names, name_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
 from pknd.storage.store.rows import insert_rows
@@ -81,6 +82,22 @@ def titled(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list
         held for held, has in found if normalize("NFC", has).casefold() == composed.casefold()
     ]
     return list({one.record.item_id: one for one in same}.values())
+
+
+def titles_beginning(db: sqlite3.Connection, beginning: str, *, trashed: bool, limit: int) -> list[str]:
+    """List the present titles that `titled` finds and that begin with a text, in any letter case."""
+    wanted = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM {NAMED} WHERE name >= ?1 AND name < ?1 || char(1114111) AND {wanted}"  # noqa: S608
+        " ORDER BY name LIMIT ?2",
+        (name_key(beginning), MOST_NAMESAKES),
+    )
+    records = [stored.record for stored in map(held_of_row, rows)]
+    titles = [
+        record.body.title for record in records if isinstance(record.body, Item) and not is_enclosure(record)
+    ]
+    fitting = [title for title in titles if title.casefold().startswith(beginning.casefold())]
+    return list(dict.fromkeys(fitting))[:limit]
 
 
 def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) -> list[Held]:

@@ -1,0 +1,69 @@
+"""Paths that name a descriptor of this command, such as /dev/stdin or the shell's `<(…)`.
+
+In the daemon or another process, the same path names something else.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+
+import click
+
+from pkn_cli.failures import Failure
+
+_DESCRIPTOR = re.compile(r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+")
+_MAX_LINKS = 8
+
+
+def is_descriptor(path: str) -> bool:
+    """Tell whether a path names a descriptor of this process, also through links."""
+    for _ in range(_MAX_LINKS):
+        path = os.path.abspath(path)  # noqa: PTH100 - one link at a time
+        if _DESCRIPTOR.fullmatch(path):
+            return True
+        try:
+            path = str(Path(path).parent / Path(path).readlink())
+        except (OSError, ValueError):
+            break
+    return False
+
+
+def path_for_daemon(path: str, *, otherwise: str = "name a file") -> str:
+    """Return the absolute path that another process opens. Links are the daemon's to judge.
+
+    Raises:
+        Failure: it names a descriptor; `otherwise` is the advice.
+    """
+    if is_descriptor(path):
+        raise Failure(
+            "not-a-file", f"'{path}' is a stream of this command, which pknd cannot open", otherwise
+        )
+    return os.path.abspath(path)  # noqa: PTH100
+
+
+def writable_by_daemon(path: str) -> str:
+    """Return the absolute path of a file that another process makes or replaces.
+
+    Raises:
+        Failure: it names a stream or a device, which the new file would take the place of.
+    """
+    absolute = Path(path_for_daemon(path))
+    if absolute.is_char_device() or absolute.is_block_device() or absolute.is_fifo():
+        raise Failure("not-a-file", f"'{path}' is a device or a pipe", "name a file")
+    return str(absolute)
+
+
+def readable_by_daemon(path: str) -> str:
+    """Return an absolute path with the same content. A stream is copied to a file until the command ends."""
+    if not is_descriptor(path):
+        return path_for_daemon(path)
+    import shutil
+    import tempfile
+
+    folder = click.get_current_context().with_resource(tempfile.TemporaryDirectory(prefix="pkn-input-"))
+    copy = Path(folder, "input")
+    with Path(path).open("rb") as stream, copy.open("wb") as file:
+        shutil.copyfileobj(stream, file)
+    return str(copy)

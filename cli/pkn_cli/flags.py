@@ -1,0 +1,56 @@
+"""The flags `-h` and `--json` among the arguments, before click parses them.
+
+`-h` is no option of its own: as in `pkn query drag -hot`, it may exclude a word. `--json` decides the form of
+all errors, also of those in the arguments. Either may also be an option's value, as in `--append -h`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+_FLAGS = ("-h", "--json")
+
+
+def flags_among(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
+    """Map the places of the arguments that are meant as one of these flags to that flag."""
+    if not set(_FLAGS) & set(arguments):
+        return {}
+    flags: dict[int, str] = {}
+    command: click.Command = root
+    has_words = False
+    is_value = False
+    for place, word in enumerate(arguments):
+        if is_value:
+            is_value = False
+        elif word == "--":
+            break
+        elif word in _FLAGS:
+            is_alone = not has_words and place == len(arguments) - 1
+            takes_hyphens = _acting(command).context_settings.get("ignore_unknown_options")
+            if word != "-h" or is_alone or not takes_hyphens:
+                flags[place] = word
+        elif word.startswith("-"):
+            is_value = _takes_value(_acting(command), word)
+            has_words = True
+        elif below := _subcommand(command, word):
+            command = below
+            has_words = False
+        else:
+            has_words = True
+    return flags
+
+
+def _subcommand(command: click.Command, word: str) -> click.Command | None:
+    return command.get_command(click.Context(command), word) if isinstance(command, click.Group) else None
+
+
+def _acting(command: click.Command) -> click.Command:
+    """Return the command that gets the arguments, which is the default one of some groups."""
+    return _subcommand(command, getattr(command, "default", "")) or command
+
+
+def _takes_value(command: click.Command, name: str) -> bool:
+    options = (parameter for parameter in command.params if isinstance(parameter, click.Option))
+    return any(name in option.opts and not (option.is_flag or option.count) for option in options)

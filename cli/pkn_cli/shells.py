@@ -1,0 +1,115 @@
+"""The completion scripts of bash, zsh and fish, and the answers to them.
+
+click finds the candidates. Its own scripts lose `--option=`, and cut titles at commas and colons. These pass
+the line up to the cursor. They get a line for each candidate, with its kind, value and help between tabs.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+
+import click
+from click.shell_completion import CompletionItem, ShellComplete, split_arg_string
+
+INSTRUCTION = "line_"
+"""The scripts set `_PKN_COMPLETE` to this and their shell's name. Saved scripts of click use other values."""
+
+SCRIPTS = {
+    "bash": r"""_pkn_completion() {
+    local kind value help line=${COMP_WORDS[*]} replaced=${2-${COMP_WORDS[COMP_CWORD]}}
+    [[ -z ${COMP_LINE-} ]] || line=${COMP_LINE:0:COMP_POINT}
+    COMPREPLY=()
+    while IFS=$'\t' read -r kind value help; do
+        case $kind in
+            dir) compopt -o dirnames 2> /dev/null ;;
+            file) compopt -o default 2> /dev/null ;;
+            plain) COMPREPLY+=("$value") ;;
+        esac
+    done < <(PKN_LINE=$line PKN_REPLACED=$replaced _PKN_COMPLETE=line_bash pkn 2> /dev/null)
+}
+# The bash of macOS knows neither nosort nor compopt.
+complete -o nosort -F _pkn_completion pkn 2> /dev/null || complete -o default -F _pkn_completion pkn
+""",
+    "zsh": r"""#compdef pkn
+_pkn_completion() {
+    local line="${(j: :)words[1,CURRENT-1]} $QIPREFIX$PREFIX" kind value help
+    local -a matches
+    [[ $PREFIX != --*=* ]] || compset -P 1 '*='
+    while IFS=$'\t' read -r kind value help; do
+        case $kind in
+            dir) _files -/ ;;
+            file) _files ;;
+            plain) matches+=("${${value//\\/\\\\}//:/\\:}${help:+:$help}") ;;
+        esac
+    done < <(PKN_LINE=$line _PKN_COMPLETE=line_zsh pkn 2> /dev/null)
+    (( $#matches )) && _describe -V pkn matches -M 'm:{[:lower:][:upper:]}={[:upper:][:lower:]}'
+    (( compstate[nmatches] ))
+}
+if [[ $zsh_eval_context[-1] == loadautofunc ]]; then
+    _pkn_completion "$@"
+else
+    compdef _pkn_completion pkn
+fi
+""",
+    "fish": r"""function _pkn_completion
+    set -l line (commandline --cut-at-cursor --current-process | string collect)
+    set -l token (commandline --cut-at-cursor --current-token)
+    set -l option (string match --regex -- '^--[^=]+=' "$token"; or echo)
+    for answer in (env PKN_LINE="$line" _PKN_COMPLETE=line_fish pkn 2> /dev/null)
+        set -l fields (string split \t -- $answer)
+        switch $fields[1]
+            case dir
+                printf '%s\n' $option(__fish_complete_directories "$fields[2]")
+            case file
+                printf '%s\n' $option(__fish_complete_path "$fields[2]")
+            case plain
+                printf '%s%s\t%s\n' "$option" "$fields[2]" "$fields[3]"
+        end
+    end
+end
+complete --no-files --command pkn --arguments '(_pkn_completion)'
+""",
+}
+
+_SENTINEL = "\x01"
+"""Stands for the cursor, so that a line that ends in a space has a last word."""
+_QUOTES = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|(['"])""")
+_SPECIAL = {"": re.compile(r"""[\s'"\\$&();<>|`*?\[\]{}!#~]"""), '"': re.compile(r'["\\$`]')}
+
+
+def answer(root: click.Command, shell: str) -> Iterator[str]:
+    """Yield the candidates for the line in `PKN_LINE`."""
+    line = os.environ["PKN_LINE"]
+    _, *before, incomplete = _words_of(line)
+    candidates = ShellComplete(root, {}, "pkn", "_PKN_COMPLETE").get_completions(before, incomplete)
+    for candidate in candidates:
+        value = candidate.value
+        if shell == "bash":
+            value = _for_bash(candidate, line, incomplete)
+        help_text = " ".join((candidate.help or "").split())
+        yield f"{candidate.type}\t{value}\t{help_text}"
+
+
+def escaped_for_bash(text: str, open_quote: str = "") -> str:
+    """Escape a completion, which bash inserts as it is. Other shells do this themselves."""
+    if open_quote == "'":
+        return text.replace("'", r"'\''")
+    escaped = _SPECIAL[open_quote].sub(r"\\\g<0>", text)
+    # Double quotes do not stop the expansion of history.
+    return escaped.replace("!", r'"\!"') if open_quote else escaped
+
+
+def _words_of(line: str) -> list[str]:
+    """Split a line. Its last word is the one at the cursor, and may be empty."""
+    return [word.removesuffix(_SENTINEL) for word in split_arg_string(line + _SENTINEL)]
+
+
+def _for_bash(candidate: CompletionItem, line: str, incomplete: str) -> str:
+    """bash replaces only what follows the last `=`, `:` or open quote of a word, and names that part."""
+    staying = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
+    option = re.match(r"(?:--[^=]+=)?", incomplete)
+    word = f"{option[0] if option else ''}{candidate.value}"
+    open_quote = next(filter(None, _QUOTES.findall(staying)), "")
+    return escaped_for_bash(word[len(_words_of(staying)[-1]) :], open_quote)

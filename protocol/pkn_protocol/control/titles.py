@@ -1,0 +1,26 @@
+"""Titles by their beginning, for the completion in a shell."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.routes import Route
+from pkn_protocol.values import dataclass
+
+MAX_TITLES = 200
+
+
+@dataclass(frozen=True, slots=True)
+class TitlesRequest:
+    """`beginning` is matched in any letter case. `trash` asks for the items in the trash instead."""
+
+    beginning: str
+    trash: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Titles:
+    """At most 200 titles of known people's items, in alphabetical order. Each works as a reference."""
+
+    titles: tuple[str, ...]
+
+
+TITLES = Route("GET /v1/titles", TitlesRequest, Titles, "List titles by their beginning")
