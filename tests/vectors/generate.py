@@ -64,6 +64,7 @@ from tests.vectors import (
     live,
     mailbox,
     pages,
+    questions,
     reach,
     recognised,
     reconciliation,
@@ -246,6 +247,44 @@ def valid_records() -> list[tuple[str, Record]]:
                 Comment(first.id, "Heat."),
                 item=first.id,
                 extra={"speaker": 1, "encloses": "a note", "introduces": 1},
+            ),
+        ),
+        (
+            "a passed-on answer whose note may be kept",
+            signed(
+                "comment",
+                Comment(
+                    first.id,
+                    "Bea answers: Heat.",
+                    base=(second.id,),
+                    mark="passed-on",
+                    encloses=second.id,
+                    for_readers=True,
+                    via=second.id,
+                ),
+                item=first.id,
+            ),
+        ),
+        (
+            "a go-between's status",
+            signed(
+                "comment",
+                Comment(first.id, "Passed on.", base=(second.id, first.id), status="referred"),
+                item=first.id,
+            ),
+        ),
+        (
+            "a kept note",
+            signed(
+                "note",
+                Item(
+                    title="Heat",
+                    onward=True,
+                    derived_from=second.id,
+                    links=(second.id,),
+                    answers=first.id,
+                    speaker="Bea",
+                ),
             ),
         ),
         (
@@ -547,6 +586,7 @@ def files() -> dict[str, Any]:
         "pages.json": pages.files(),
         "recognised.json": recognised.files(),
         "suggestions.json": suggestions.files(),
+        "questions.json": questions.files(),
         "sign-offs.json": sign_offs.files(),
         "relayed.json": relayed.files(),
         "reconciliation.json": reconciliation.files(),

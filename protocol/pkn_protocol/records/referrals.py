@@ -1,4 +1,4 @@
-"""Rules for passing a question on, and its answers back (SPEC, Records, Referrals)."""
+"""Rules for passing a question on, and its answers back (SPEC, Questions, Referrals)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Enclosures: notes for one person, which are stored with a comment and deleted with it (SPEC, Records)."""
+"""Enclosures: notes for one person, which are stored with a comment and deleted with it (SPEC, Questions)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Passes a question on to a friend, a colleague or a team (SPEC, Records, Referrals)."""
+"""Passes a question on to a friend, a colleague or a team (SPEC, Questions, Referrals)."""
 
 from __future__ import annotations
 

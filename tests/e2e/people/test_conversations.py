@@ -1,0 +1,278 @@
+"""Anna asks her team. Her colleague Carla passes the question on to her friend Bea. Dora asks later."""
+
+import re
+
+import pytest
+
+from pkn_protocol.control.items import EDIT, EditRequest
+from pknd.finding.questions.relay import Relay
+from tests.support.harness import running, wait_for
+from tests.support.homes import back_up, go_back
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
+from tests.support.photos import photo
+from tests.support.released import ReleasedNode
+
+NAMES = ("Anna", "Carla", "Dora", "Bea")
+QUESTION = "Why does my kettle trip the fuse?"
+NOTE = "# Repair log\n\nA kettle trips the fuse when its element leaks. Use a megohmmeter.\n\n![](coil.jpg)\n"
+
+
+def arrange(folder, anna, carla, dora, bea):
+    dora.pkn("team", "new", "lab")
+    for member in (anna, carla):
+        member.pkn("join", dora.pkn("invite", "--team", "lab")["invitation"])
+    bea.pkn("join", carla.pkn("invite")["invitation"])
+    (notes := folder / "notes").mkdir()
+    (notes / "Repair.md").write_text(NOTE)
+    (notes / "coil.jpg").write_bytes(photo("JPEG"))
+    bea.pkn("import", str(notes), "--to", "private", "--yes")
+    wait_for(
+        "the whole team",
+        lambda: all(len(node.pkn("team")["circles"][0]["members"]) >= 3 for node in (anna, carla)),
+    )
+    anna.connect(carla)
+
+
+@pytest.fixture
+def four(tmp_path):
+    nodes = [InsideNode(name, tmp_path) for name in NAMES]
+    with running(*nodes):
+        arrange(tmp_path, *nodes)
+        yield nodes
+
+
+def do(node, *words):
+    reply = node.pkn(*words)
+    settle()
+    return reply.get("id")
+
+
+def pass_on(four):
+    question = do(four[0], "ask", QUESTION, "--onward", "--to", "lab")
+    return question, do(four[1], "share", question, "--to", "Bea", "--onward")
+
+
+def rows(node, *options):
+    return [(row["group"], row["state"], row["hint"]) for row in node.pkn("questions", *options)["questions"]]
+
+
+def comments(node, item):
+    return node.pkn("show", item)["comments"]
+
+
+def keep_note(four):
+    anna, _, _, bea = four
+    question, referral = pass_on(four)
+    answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--for-readers", "--yes")
+    do(anna, "comment", comments(anna, question)[0]["id"], "--solved", "--keep")
+    return question, referral, answer
+
+
+def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
+    anna, carla, dora, bea = four
+    question, referral = pass_on(four)
+    assert rows(anna) == [("yours", "open", "Carla passed it on")] and not comments(anna, question)
+    assert rows(carla) == [("others", "open", "You passed it on to Bea")]
+    assert rows(bea) == [("help", "open", 'Your note "Repair log" may answer it')]
+    assert not dora.pkn("show", question)["conversation"]["progress"] and not anna.files_with(b"Bea")
+    assert "Anna asks, through Carla" in bea.run("news").stdout
+
+    answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--for-readers", "--yes")
+    shown = anna.run("show", question).stdout
+    assert "Bea, through Carla" in shown and "megohmmeter" in shown and "Bea answers" not in shown
+    [copy] = comments(dora, question)
+    assert copy["note"]["notice"] == "Bea sent Anna a note. Only Anna and Carla can read it"
+    assert not dora.files_with(b"megohmmeter") and not carla.titles("megohmmeter", "--local")
+    assert bea.titles("megohmmeter", "--local") == ["Repair log"]
+    assert "Repair log" not in carla.run("list").stdout and "Repair log" in str(carla.pkn("list"))
+
+    for _ in range(2):
+        do(anna, "comment", copy["id"], "--solved", "--keep")
+    [hit] = dora.query("megohmmeter", "--local")
+    assert hit["speaker"] == "Bea" and comments(dora, question)[0]["note"]["id"] == hit["item"]
+    picture = re.findall(r"pkn:(\w+)", dora.pkn("show", hit["item"])["text"])[0]
+    dora.pkn("get", picture, "-o", str(tmp_path / "got.jpg"))
+    assert not dora.pkn("who", "megohmmeter")["people"]
+    assert anna.run("move", hit["item"], "--to", "public", "--yes").returncode == 1
+    assert not any(map(rows, four)) and rows(bea, "--all") == [("others", "solved", "")]
+    assert rows(dora, "--all") == [("others", "solved", "Solved by Bea, through Carla")]
+
+    do(bea, "retract", answer, "--yes")
+    assert [item["title"] for item in dora.pkn("list")["items"]] == [QUESTION]
+    assert {node.pkn("questions")["questions"][0]["state"] for node in four} == {"open"}
+    assert anna.pkn("list", "--unanswered")["items"]
+
+
+@pytest.mark.slow
+def test_everybody_can_say_no(four, tmp_path):
+    anna, carla, dora, bea = four
+    question, referral = pass_on(four)
+    assert "only the person who asked" in carla.run("questions", "close", referral).stderr
+    do(anna, "questions", "close", question)
+    assert not any(map(rows, four)) and rows(bea, "--all") == [("others", "closed", "")]
+    do(bea, "answer", referral, "Descale it.", "--onward")
+    do(anna, "questions", "reopen", question)
+    assert [node.pkn("questions")["questions"][0]["state"] for node in four] == ["answered"] * 4
+
+    laptop = InsideNode("Dora", tmp_path / "laptop")
+    laptop.inside.folder = laptop.home
+    laptop.home.parent.mkdir()
+    Background.current().run(join(laptop.inside, dora.inside))
+    with running(laptop):
+        do(laptop, "connect", dora.address)
+        do(dora, "questions", "skip", question)
+        assert not rows(dora) and not rows(laptop) and rows(laptop, "--all") and rows(carla)
+        do(laptop, "questions", "skip", question, "--undo")
+        assert rows(dora)
+    for node in four:
+        node.stop()
+    for node, expected in ((anna, 1), (dora, 0)):
+        node.inside.offset = 31 * 86_400_000
+        assert len(rows(node.start())) == expected
+
+
+@pytest.mark.slow
+def test_a_note_is_kept_only_by_its_writers_choice(four, monkeypatch):
+    anna, _, dora, bea = four
+    question, referral = pass_on(four)
+    do(bea, "answer", referral, "--with", "Repair log", "--yes")
+    [copy] = comments(anna, question)
+    assert "Bea sent this note for you only" in anna.run("comment", copy["id"], "--solved", "--keep").stderr
+    assert comments(anna, question) == [copy]
+
+    for module in ("enclosing", "commenting", "asking"):
+        monkeypatch.setattr(f"pkn_cli.{module}.can_ask", lambda: True)
+    asked = bea.run("answer", referral, "--with", "Repair log", text="\n1\ny\n").stderr
+    assert asked.count("Who is it for?") == 2 and "later readers" in asked
+    settle()
+    assert not dora.files_with(b"megohmmeter")
+    assert (
+        "is kept for lab"
+        in anna.run("comment", comments(anna, question)[1]["id"], "--solved", text="\n\n").stderr
+    )
+    settle()
+    assert dora.titles("megohmmeter", "--local") == ["Repair log"]
+
+
+@pytest.mark.slow
+def test_plans_name_the_notes_that_go(four):
+    anna, carla, dora, _ = four
+    question, referral, _ = keep_note(four)
+    received, kept = "the note 'Repair log' from Bea is deleted", "'Repair log' that was kept for lab"
+    for node, act, expected in (
+        (anna, ("retract", question, "--dry-run"), (received, kept)),
+        (anna, ("move", question, "--to", "private"), (received, kept)),
+        (carla, ("retract", referral, "--dry-run"), ("the note 'Repair log' that Bea sent Anna",)),
+        (dora, ("erase", question, "--others", "--dry-run"), ("a note that Bea sent Anna", kept)),
+        (dora, ("erase", "--words", "trip", "--team", "lab", "--others", "--dry-run"), ("a note that", kept)),
+    ):
+        planned = node.run(*act)
+        assert all(words in " ".join((planned.stdout + planned.stderr).split()) for words in expected), act
+    anna.control.call(EDIT.of(question), EditRequest(text="Why does it trip?"))
+    assert received in anna.run("history", question, "--drop-old", "--yes").stderr
+    settle()
+    assert not anna.titles("megohmmeter", "--local") and not dora.titles("megohmmeter", "--local")
+    assert rows(anna, "--all")[0][1] == "solved"
+    assert "no longer passes" in anna.run("comment", comments(anna, question)[0]["id"], "--introduce").stderr
+
+
+@pytest.mark.slow
+def test_an_asker_who_only_reads_is_told_that_her_copy_stays(four):
+    anna, _, dora, bea = four
+    _, _, answer = keep_note(four)
+    do(dora, "team", "role", "lab", anna.id, "reader")
+    do(bea, "retract", answer, "--yes")
+    assert dora.titles("megohmmeter", "--local") and "ask an admin" in str(anna.pkn("status")["alerts"])
+    do(dora, "erase", dora.query("megohmmeter", "--local")[0]["item"], "--others", "--yes")
+    assert "ask an admin" not in str(anna.pkn("status")["alerts"])
+
+
+@pytest.mark.slow
+def test_both_people_hear_that_an_edit_ends_the_mark(four):
+    anna, _, dora, _ = four
+    question = do(anna, "ask", QUESTION, "--to", "lab")
+    answer = do(dora, "answer", question, "The elemnt.")
+    do(anna, "comment", answer, "--solved")
+    anna.pkn("news")
+    assert 'ends the mark "solved"' in dora.run("edit", answer, "-", text="The element.").stderr
+    settle()
+    assert "edited the solution" in anna.run("news").stdout
+    assert rows(anna) == [("yours", "answered", "The solution was edited, which ended your mark")]
+
+
+@pytest.mark.slow
+def test_a_deleted_copy_stays_deleted_after_a_restore(four):
+    anna, carla, _, bea = four
+    question, referral = pass_on(four)
+    Background.current().run(back_up(carla.inside))
+    advert = do(bea, "answer", referral, "Buy mine!", "--onward")
+    do(carla, "retract", comments(carla, question)[0]["id"], "--yes")
+    carla.stop()
+    go_back(carla.inside)
+    bea.control.call(EDIT.of(advert), EditRequest(text="Buy mine now!"))
+    do(bea, "answer", referral, "Descale it.", "--onward")
+    do(carla.start(), "connect", bea.address)
+    do(carla, "connect", anna.address)
+    do(carla, "status", "--review", "--yes")
+    assert [comment["words"] for comment in comments(anna, question)] == ["Descale it."]
+
+
+@pytest.mark.slow
+def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
+    _, carla, _, bea = four
+    keep_note(four)
+    question, referral = pass_on(four)
+    planned, plan = [], Relay._plan
+    monkeypatch.setattr(
+        Relay, "_plan", lambda self, db, subject: planned.append(subject) or plan(self, db, subject)
+    )
+    for node in four:
+        do(node, "comment", node.publish("# Diary\n\nRain.", "--to", "private"), "And wind.")
+    assert not planned
+    do(bea, "answer", referral, "Descale it.", "--onward")
+    assert len(set(planned)) == 1 and comments(carla, question)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("old", NAMES)
+def test_release_0_7_takes_part_in_any_place(tmp_path, old):
+    anna, carla, dora, bea = nodes = [
+        ReleasedNode(name, tmp_path, "0.7.0") if name == old else InsideNode(name, tmp_path) for name in NAMES
+    ]
+
+    def arrived(node, item, words):
+        def found():
+            is_here = node.run("show", item).returncode == 0
+            return (
+                [comment for comment in comments(node, item) if words in comment["text"]] if is_here else []
+            )
+
+        wait_for(f"{words} at {node.name}", lambda: bool(found()))
+        return found()[0]
+
+    with running(*nodes):
+        arrange(tmp_path, *nodes)
+        question = anna.pkn("ask", QUESTION, "--onward", "--to", "lab")["id"]
+        wait_for("the question", lambda: carla.run("show", question).returncode == 0)
+        referral = carla.pkn("share", question, "--to", "Bea", "--onward")["id"]
+        wait_for("the referral", lambda: bea.run("show", referral).returncode == 0)
+        consent = [] if old == "Bea" else ["--for-readers"]
+        answer = bea.pkn("answer", referral, "Try this.", "--with", "Repair log", "--yes", *consent)["id"]
+        copy = arrived(anna, question, "Bea answers: Try this.")["id"]
+        wait_for("the note", lambda: bool(anna.titles("megohmmeter", "--local")))
+        assert len(comments(anna, question)) == 1
+        if old != "Anna":
+            assert anna.query("megohmmeter", "--local")[0]["speaker"] == "Bea"
+        is_kept = anna.run("comment", copy, "--solved", "--keep").returncode == 0
+        assert is_kept == (old == "Dora")
+        anna.pkn("comment", copy, "Thanks!", "--solved", "--onward")
+        arrived(bea, referral, "Thanks!")
+        arrived(dora, question, "Thanks!")
+        wait_for("Dora's search", lambda: bool(dora.titles("megohmmeter", "--local")) == is_kept)
+        if old not in ("Bea", "Carla"):
+            wait_for("the state", lambda: not rows(bea))
+        assert len(comments(bea, referral)) == 2
+        bea.pkn("retract", answer, "--yes")
+        for node in (anna, carla, dora):
+            wait_for(f"the end at {node.name}", lambda node=node: "Repair log" not in str(node.pkn("list")))

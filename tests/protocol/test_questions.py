@@ -1,0 +1,152 @@
+"""The rules of a conversation, on the vectors and on the facts that these leave out."""
+
+import json
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.questions.crossing import Obstacle, crossing_of
+from pkn_protocol.questions.duties import Carried, Copy, Forbid, Passage, Report, Retract, duties_of
+from pkn_protocol.questions.facts import Side
+from pkn_protocol.questions.state import state_of
+from pkn_protocol.questions.thread import spoken_words, thread_of
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import cid_text, parse_cid
+from pkn_protocol.records.model import Comment
+from pkn_protocol.records.referrals import ENDED, MOST_ANSWERS
+from tests.vectors import questions
+from tests.vectors.questions import ANSWER, BEGUN, COPY, QUESTION, REFERRAL, TEAM, comment, person, status
+
+VECTORS = json.loads(Path(questions.__file__).with_name("questions.json").read_text("utf-8"))
+ANNA, CARLA, DORA, BEA = map(person, ("Anna", "Carla", "Dora", "Bea"))
+DESK, LAPTOP = REFERRAL.by, questions.key("laptop").public
+
+
+@dataclass(frozen=True)
+class People:
+    me: bytes = CARLA
+    steps: dict = field(default_factory=lambda: dict.fromkeys((ANNA, CARLA, DORA, BEA), 1))
+    members: frozenset = frozenset({ANNA, CARLA, DORA})
+    blocked: tuple = ()
+    circles: tuple = (TEAM,)
+    left: tuple = ()
+    removed: tuple = ()
+
+    @property
+    def known(self):
+        return self.steps
+
+    def readers(self, audience):
+        return (self.members if audience == TEAM else {only_member(audience)}) - {self.me}
+
+
+def side(version, *records, **facts):
+    return Side(
+        version.id, version, version.author, tuple(r for r in records if r.item == version.id), **facts
+    )
+
+
+def carried(*records, **facts):
+    return Carried(side(QUESTION, *records), (Passage(side(REFERRAL, *records), (REFERRAL,)),), **facts)
+
+
+def plan(case, people=None, device=DESK):
+    def described(duty):
+        match duty:
+            case Copy():
+                return ["copy", cid_text(duty.original.name)]
+            case Report():
+                return ["status", duty.status]
+            case Retract():
+                return ["retract", cid_text(duty.name)]
+        return ["forbid", cid_text(duty.original)]
+
+    return [described(duty) for duty in duties_of(case, people or People(), device)]
+
+
+def test_the_vectors_are_current():
+    assert questions.files() == VECTORS
+
+
+@pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda case: case["name"])
+def test_a_vector_holds_in_either_order_of_arrival(case):
+    named = {
+        fact: frozenset(map(parse_cid, case.get(fact, ())))
+        for fact in ("dropped", "ended", "retracted", "forbidden")
+    }
+    for blocks in (case["blocks"], case["blocks"][::-1]):
+        records = [decode_record(bytes.fromhex(block)) for block in blocks]
+        question, referral = (
+            side(item, *records, dropped=named["dropped"], has_ended=item.id in named["ended"])
+            for item in (QUESTION, REFERRAL)
+        )
+        facts = Carried(question, (Passage(referral, (REFERRAL,)),), named["retracted"], named["forbidden"])
+        assert state_of(question, People()) == case["state"]
+        assert state_of(referral, People()) == case["referral_state"]
+        assert list(map(cid_text, thread_of(question))) == case["thread"]
+        assert plan(facts) == case["duties"]
+
+
+def test_other_devices_take_over_only_from_a_removed_one():
+    case = carried(BEGUN, ANSWER)
+    assert plan(case, device=LAPTOP) == []
+    assert plan(case, People(removed=((CARLA, DESK),)), LAPTOP) == [["copy", cid_text(ANSWER.id)]]
+
+
+def test_only_the_go_betweens_own_record_ties_a_referral():
+    def without_own_version(*records, **facts):
+        return Carried(side(QUESTION, *records, **facts), (Passage(side(REFERRAL, *records)),))
+
+    assert plan(without_own_version(ANSWER)) == []
+    assert plan(without_own_version(BEGUN, ANSWER)) == [["copy", cid_text(ANSWER.id)]]
+    assert plan(without_own_version(has_ended=True)) == [["retract", cid_text(REFERRAL.id)]]
+
+
+def test_a_dropped_copy_forbids_its_original():
+    case = carried(BEGUN, ANSWER, copy_names={ANSWER.id: COPY.id})
+    case = replace(case, question=replace(case.question, dropped=frozenset({COPY.id})))
+    assert duties_of(case, People(), DESK) == [Forbid(COPY.id, case.question, ANSWER.id)]
+
+
+def test_each_side_is_told_when_the_other_is_out_of_reach():
+    for people, told in ((People(steps={ANNA: 1}), QUESTION), (People(circles=(), left=(TEAM,)), REFERRAL)):
+        [duty] = duties_of(carried(BEGUN, ANSWER), people, DESK)
+        assert (duty.status, duty.side.item) == (ENDED, told.id)
+    ended = status(4, QUESTION, ENDED)
+    assert plan(carried(BEGUN, ended)) == [["retract", cid_text(ended.id)]]
+
+
+def test_nobody_edits_a_comment_by_naming_it():
+    forged = comment("Dora", 9, QUESTION, "Buy mine.", edits=COPY)
+    assert [entry.post.record for entry in thread_of(side(QUESTION, COPY, forged)).values()] == [COPY]
+
+
+_MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number in range(MOST_ANSWERS)]
+
+
+@pytest.mark.parametrize(
+    ("people", "held", "about", "obstacle"),
+    [
+        (People(BEA), side(REFERRAL), REFERRAL, None),
+        (People(BEA), side(REFERRAL, status(4, REFERRAL, ENDED)), REFERRAL, Obstacle.ENDED),
+        (People(BEA), side(REFERRAL, *_MANY), REFERRAL, Obstacle.LIMIT),
+        (People(ANNA), side(QUESTION, BEGUN, COPY), COPY, None),
+        (People(ANNA), side(QUESTION, COPY, status(4, QUESTION, ENDED)), COPY, Obstacle.ENDED),
+        (People(ANNA), side(QUESTION, COPY, status(4, QUESTION, ENDED, "Dora")), COPY, None),
+        (People(ANNA, members=frozenset({ANNA})), side(QUESTION, COPY), COPY, Obstacle.CARRIER_LEFT),
+        (People(DORA), side(QUESTION, COPY), COPY, Obstacle.NOT_ASKER),
+    ],
+)
+def test_words_cross_unless_an_obstacle_is_known(people, held, about, obstacle):
+    assert crossing_of(held, people, about.id).obstacle is obstacle
+
+
+def test_the_words_lack_only_what_older_programs_need():
+    link = f"[A note for Anna](pkn:{cid_text(ANSWER.id)})"
+    copy = Comment(QUESTION.id, "", speaker="Bea", encloses=ANSWER.id)
+    assert (
+        spoken_words(copy, f"Bea answers: Bea answers: see {link}.\n\n{link}") == f"Bea answers: see {link}."
+    )
+    assert spoken_words(Comment(QUESTION.id, ""), f"Bea answers: {link}") == f"Bea answers: {link}"
