@@ -29,7 +29,7 @@ def arrange(folder, anna, carla, dora, bea):
     bea.pkn("import", str(notes), "--to", "private", "--yes")
     wait_for(
         "the whole team",
-        lambda: all(len(node.pkn("team")["circles"][0]["members"]) >= 3 for node in (anna, carla)),
+        lambda: all(len(node.pkn("team")["circles"][0]["members"]) == 2 for node in (anna, carla)),
     )
     anna.connect(carla)
 
@@ -83,6 +83,7 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     assert "Bea, through Carla" in shown and "megohmmeter" in shown and "Bea answers" not in shown
     [copy] = comments(dora, question)
     assert copy["note"]["notice"] == "Bea sent Anna a note. Only Anna and Carla can read it"
+    assert "Try this" not in carla.run("news").stdout
     assert not dora.files_with(b"megohmmeter") and not carla.titles("megohmmeter", "--local")
     assert bea.titles("megohmmeter", "--local") == ["Repair log"]
     assert "Repair log" not in carla.run("list").stdout and "Repair log" in str(carla.pkn("list"))

@@ -5,9 +5,11 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.verdicts import OUT_OF_DATE
+from pkn_protocol.questions.crossing import first_above
 from pkn_protocol.questions.state import choice_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.referrals import original_of
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
 from pknd.storage.store.records.conversations import read_side
@@ -51,6 +53,18 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     if body.patch is None and body.mark != OUT_OF_DATE:
         return False
     return any(one.record.author == me for one in distinct_versions(db, held.record.item_id))
+
+
+def is_only_carried(db: sqlite3.Connection, remark: Held, me: AuthorId) -> bool:
+    """Tell whether a comment is for the other side of a conversation that the user carries."""
+    record = remark.record
+    if not isinstance(comment := record.body, Comment) or not comment.onward:
+        return False
+    side = read_side(db, record.item_id)
+    if side.referral is not None:
+        return side.owner == me
+    above = first_above(side, comment.about, lambda post: post.author != record.author)
+    return above is not None and above.author == me and original_of(above.record) is not None
 
 
 def ends_solution(db: sqlite3.Connection, answer: Held, me: AuthorId) -> bool:

@@ -22,7 +22,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Comment, Item
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.referrals import PASSED_ON
+from pkn_protocol.records.referrals import PASSED_ON, is_kept
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
@@ -33,6 +33,7 @@ from pknd.finding.news.addressed import (
     is_accepted_change,
     is_answer,
     is_new_mention,
+    is_only_carried,
     other_wordings,
 )
 from pknd.finding.news.events import Event, event_of, late_event
@@ -330,6 +331,8 @@ class Gatherer:
             held = get_row(db, came.rowid)
             return held is not None and self._may_know(db, held)
 
+        if remark and held and not (arrival.mention or is_watched) and is_only_carried(db, held, view.me):
+            return None
         reason = reason_for(arrival, may_know)
         if is_watched and not (remark or arrival.own) and reason in (None, Reason.PUBLISHED):
             return Reason.VERSION
@@ -365,7 +368,7 @@ def _was_told(db: sqlite3.Connection, remark: Held, me: AuthorId) -> bool:
 def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> bool:
     held = get_row(db, came.rowid)
     item = None if held is None else held.record.body
-    if not isinstance(item, Item) or item.derived_from is None:
+    if held is None or not isinstance(item, Item) or item.derived_from is None or is_kept(held.record):
         return False
     # The item is named by its first version, or by the one that was read.
     origin = get(db, item.derived_from)

@@ -12,7 +12,7 @@ from pkn_protocol.control.verdicts import SOLVED
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.referrals import is_enclosure
+from pkn_protocol.records.referrals import is_enclosure, is_kept
 from pkn_protocol.search.experts import covering_notes, near_best
 from pkn_protocol.search.query import BadQuery, parse_query, with_straight_quotes
 from pkn_protocol.search.rank import Rank
@@ -38,8 +38,8 @@ def is_enclosed(record: Record) -> bool:
 
 
 def shows_knowledge(record: Record) -> bool:
-    """Tell whether an item counts for its author. An enclosure may be the copy of another person's note."""
-    return record.kind != "question" and not is_enclosed(record)
+    """Tell whether an item counts for its author. An enclosure or kept note may be another person's."""
+    return record.kind != "question" and not is_enclosed(record) and not is_kept(record)
 
 
 def answering_notes(
