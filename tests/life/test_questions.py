@@ -6,6 +6,7 @@ Anna asks Carla and her team "lab", whose admin is Dora. Carla asks Bea, or Bea'
 import os
 import random
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 import pytest
@@ -149,7 +150,10 @@ def pass_on(life, asked=None):
 
 
 def pick_referral(life):
-    return life.pick((asked, referral) for asked in life.asked for referral in asked.referrals)
+    bea = life.on(life.bea)
+    return life.pick(
+        (asked, referral) for asked in life.asked for referral in asked.referrals if show(bea, referral)
+    )
 
 
 def answer(life):
@@ -173,8 +177,12 @@ def speak_aside(life):
 
 
 def copy_at(life, node, answers=None):
-    chosen = life.pick(life.answers if answers is None else answers)
-    return chosen, comment_with(life.on(node), chosen.asked.item, chosen.word)["id"]
+    life.on(node)
+    candidates = life.answers if answers is None else answers
+    chosen = life.pick(
+        answer for answer in candidates if answer.word in words_on(show(node, answer.asked.item))
+    )
+    return chosen, comment_with(node, chosen.asked.item, chosen.word)["id"]
 
 
 def reply(life):
@@ -188,9 +196,11 @@ def solve(life):
 
 
 def keep(life):
-    chosen, copy = copy_at(life, life.anna, [answer for answer in life.answers if answer.note])
+    with suppress(NothingToDo):
+        _, copy = copy_at(life, life.anna, [answer for answer in life.answers if not answer.for_readers])
+        assert life.anna.run("comment", copy, "--solved", "--keep").returncode == 1
+    chosen, copy = copy_at(life, life.anna, [answer for answer in life.answers if answer.for_readers])
     life.do(life.anna, "comment", copy, "--solved", "--keep")
-    assert chosen.for_readers
     chosen.is_kept = True
 
 
@@ -279,7 +289,7 @@ def remove_laptop(life):
 
 
 STEPS = {
-    ask: 2,
+    ask: 3,
     pass_on: 1,
     answer: 3,
     answer_with_note: 4,
@@ -370,7 +380,9 @@ def live(folder, seed, rounds):
     with running(*life.nodes[:4]):
         try:
             life.begin()
-            for number, step in enumerate([ask, answer_with_note, make_backup, *steps], 1):
+            for number, step in enumerate(
+                [ask, make_backup, answer_with_note, answer_with_note, keep, *steps], 1
+            ):
                 try:
                     step(life)
                     life.taken[step] += 1
@@ -382,6 +394,7 @@ def live(folder, seed, rounds):
             check(life)
         finally:
             life.laptop.stop()
+    print({step.__name__: number for step, number in life.taken.items()})
     return set(life.taken)
 
 

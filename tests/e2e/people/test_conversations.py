@@ -160,7 +160,7 @@ def test_a_note_is_kept_only_by_its_writers_choice(four, monkeypatch):
 def test_plans_name_the_notes_that_go(four):
     anna, carla, dora, _ = four
     question, referral, _ = keep_note(four)
-    received, kept = "the note 'Repair log' from Bea is deleted", "'Repair log' that was kept for lab"
+    received, kept = "note 'Repair log' from Bea is deleted", "'Repair log' that was kept for lab"
     for node, act, expected in (
         (anna, ("retract", question, "--dry-run"), (received, kept)),
         (anna, ("move", question, "--to", "private"), (received, kept)),
@@ -169,7 +169,8 @@ def test_plans_name_the_notes_that_go(four):
         (dora, ("erase", "--words", "trip", "--team", "lab", "--others", "--dry-run"), ("a note that", kept)),
     ):
         planned = node.run(*act)
-        assert all(words in " ".join((planned.stdout + planned.stderr).split()) for words in expected), act
+        plan = " ".join((planned.stdout + planned.stderr).split())
+        assert all(words in plan for words in expected), plan
     anna.control.call(EDIT.of(question), EditRequest(text="Why does it trip?"))
     assert received in anna.run("history", question, "--drop-old", "--yes").stderr
     settle()
