@@ -13,6 +13,7 @@ import pytest
 
 import pkn_client
 from pkn_protocol.control.items import EDIT, ITEM, EditRequest, ShowOptions
+from pkn_protocol.records.ids import parse_cid
 from tests.support.harness import running
 from tests.support.homes import back_up, go_back
 from tests.support.inside_node import Background, InsideNode, settle
@@ -22,6 +23,10 @@ pytestmark = pytest.mark.slow
 
 STEPS_BETWEEN_MEETINGS = 8
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
+COPIES = (
+    "SELECT count(*) FROM record WHERE item = ? AND mark = 'passed-on'"
+    " AND rowid NOT IN (SELECT record FROM replaced)"
+)
 
 
 class NothingToDo(Exception):
@@ -330,7 +335,8 @@ def check_agreement(life, asked):
     state = views[0]["conversation"]["state"]
     for view in views:
         assert (view["conversation"]["state"], thread(view)) == (state, thread(views[0])), asked
-        assert view["comment_count"] == len(view["comments"]), f"{asked} has a surplus copy"
+    [(copies,)] = life.anna.asked_of_disk(COPIES, parse_cid(asked.item))
+    assert copies == sum(bool(speaker) for _, speaker, _ in thread(views[0])), f"{asked} has a surplus copy"
     for referral in filter(None, referrals):
         theirs = referral["conversation"]["state"]
         assert theirs == state or {theirs, state} == {"open", "answered"}, asked
