@@ -90,7 +90,7 @@ class KeptFiles:
     def hold_attachments(self, db: sqlite3.Connection) -> None:
         """Decide on the other files, whose readers are known once the links are."""
         self._decide(db, attachments=True)
-        for number, file in self._on_disk():
+        for number, file in self._survey.files.items():
             if not file.is_kept_back:
                 self._note_narrower(number, file)
 
@@ -209,7 +209,7 @@ class KeptFiles:
         usual = survey.default if path in survey.typed else survey.asked or survey.default
         if file.is_retracted or file.is_doubted or not widens(audience, usual, survey.people):
             return
-        if (marks := self._marks.get(number) or marks_of(path)) is not None:
+        if survey.is_on_disk(file) and (marks := self._marks.get(number) or marks_of(path)) is not None:
             self._rows.append(marks.kept(Reason.NARROWER, audience))
 
 

@@ -187,6 +187,8 @@ class Survey:
 
     def follow_texts(self, db: sqlite3.Connection, files: BlockFiles, earlier: Mapping[Path, Path]) -> None:
         """Let items follow their texts, once all files are read. `earlier` moves are known from a scan."""
+        if not (earlier or any(file.noted for file in self.files.values())):
+            return
         numbers = {file.file.path: number for number, file in self.files.items() if self.is_on_disk(file)}
         changed = {
             path: file.file.content or b""
