@@ -99,6 +99,7 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     print("    Its words are in files of Bruno's and Ada's homes, and in none of Chiara's.\n")
     read_through_friend(ada, chiara, bea)
     ask_through_friend(ada, chiara, bea)
+    find_the_answer(bruno)
     write_together(ada, bruno)
     form_team(ada, bruno, chiara)
     title("What is stored where")
@@ -126,24 +127,36 @@ def read_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
 
 
 def ask_through_friend(ada: Person, chiara: Person, bea: Person) -> None:
-    title("Ada's search finds nothing, so she asks; Chiara sees that Bea may know, and passes it on")
+    title("Ada's search does not help, so she asks; Chiara sees that Bea may know, and passes it on")
     bea.json("publish", "-", "--to", "private", text=BEAS_LOG)
     diary = str(bea.json("publish", "-", text=BEAS_DIARY)["item"])
     ada.pkn("query", '"cracked canopy"')
     question = ada.pkn("ask", "How do I repair a cracked canopy?", "--onward").split()[0]
     wait_for("the question to arrive", lambda: holds(chiara, question) and holds(chiara, diary))
-    chiara.pkn("show", question)
+    chiara.pkn("questions")
     passed = chiara.pkn("share", question, "--to", "Bea", "--onward").split()[0]
-    title("Bea's pkn shows her a private note that may answer; she sends a copy, and Ada thanks her")
+    title("Bea's pkn shows her a private note that may answer; she sends a copy, which Ada may keep")
     wait_for("the question to reach Bea", lambda: holds(bea, passed))
     bea.pkn("show", passed)
-    bea.pkn("answer", passed, "--with", "Workshop log", "--yes")
+    bea.pkn("answer", passed, "--with", "Workshop log", "--for-readers", "--yes")
     wait_for("the answer to arrive", lambda: bool(comments(ada, question, "enclosure")))
     [answer] = comments(ada, question, "enclosure")
+    ada.pkn("questions")
     ada.pkn("show", answer["enclosure"])
-    ada.pkn("comment", answer["id"], "Thanks!", "--solved", "--onward")
+    ada.pkn("comment", answer["id"], "Thanks!", "--solved", "--keep", "--onward")
     wait_for("the thanks to arrive", lambda: bool(comments(bea, passed, "speaker")))
     bea.pkn("show", passed)
+
+
+def find_the_answer(bruno: Person) -> None:
+    title("Later Bruno has the same trouble; he finds Ada's solved question, and the note as Bea's")
+
+    def has_both() -> bool:
+        found = hits(bruno, "cracked canopy")
+        return any(hit["speaker"] == "Bea" for hit in found) and any(hit["verdicts"] for hit in found)
+
+    wait_for("the solution to reach Bruno", has_both)
+    bruno.pkn("query", "cracked canopy", "--limit", "2")
 
 
 def comments(person: Person, item: str, having: str) -> list[dict[str, str]]:

@@ -91,13 +91,12 @@ def conversation_lines(comment: Comment) -> Iterator[str]:
     """Name the next steps below a comment that a friend passed on, or that brings a note."""
     command = typed(f"comment {item_ref(comment.id)}")
     if comment.introduces:
-        yield f"to accept: {command} --introduce"
+        yield "you are connected" if comment.connected else f"to accept: {command} --introduce"
         return
     if comment.enclosure:
         yield f"to read the note: {typed(f'show {item_ref(comment.enclosure)}')}"
     if comment.note and comment.note.can_keep:
         yield f"to keep it for the question's readers: {command} --solved --keep"
     if comment.reply_readers and not comment.own:
-        yield harmless(
-            f"to reply to {comment.speaker}: {command} TEXT --onward; to connect: {command} --introduce"
-        )
+        connecting = "" if comment.connected else f"; to connect: {command} --introduce"
+        yield harmless(f"to reply to {comment.speaker}: {command} TEXT --onward{connecting}")

@@ -35,7 +35,7 @@ def _act(line: NewsLine) -> str:
         return REMARK_ACTS.get(line.remark, "commented on")
     if line.reason is NewsReason.VERSION or line.changed:
         return "changed"
-    if line.reason is NewsReason.CUTTING:
+    if line.reason is NewsReason.CUTTING and not line.item.speaker:
         return "made a copy:"
     if line.new_folder:
         return "made the folder"

@@ -114,8 +114,8 @@ class SearchesRequest:
 
 
 COLLEAGUES_SEE = (
-    "Colleagues who are asked see your name, words and filters, and what you open through them."
-    " They pass the words on to their friends, without your name."
+    "Colleagues who get a search see your name, words and filters, and what you open through them."
+    " Their computers forward the words to friends, without your name."
     " Colleagues find the public notes of each other's friends, and so learn their names."
 )
 """Sentences for the faces, wherever the user joins a team or lets their searches go to one."""

@@ -124,6 +124,8 @@ class Comment:
     """A label such as "Only to Carla", if it stops at the go-between."""
     reply_problem: str = field(default="", kw_only=True)
     """The reason why the user's reply would not reach the other side."""
+    connected: bool = field(default=False, kw_only=True)
+    """The user is connected with a person who has the name `speaker`."""
 
     @property
     def own_words(self) -> str:

@@ -87,6 +87,12 @@ class Conversation:
     referrals: tuple[str, ...] = ()
     """The items by which the user passes it on."""
     skipped: bool = False
+    connected: bool = False
+    """It was passed on to the user, who is connected with a person of its asker's name."""
+
+    @property
+    def waits(self) -> bool:
+        return self.state not in ("solved", "closed")
 
 
 @dataclass(frozen=True, slots=True)

@@ -101,7 +101,7 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Fri
         hers.page.get_by_text("Tags and options").click()
         hers.page.get_by_label("What it is").select_option("question")
         hers.page.get_by_role("button", name="Publish for Bruno").click()
-        hers.page.get_by_label("Your answer").fill("Half a thought")
+        hers.page.get_by_label("Your comment").fill("Half a thought")
 
         page = his.page
         page.locator("#asked").get_by_role("link", name="Answer").click()
@@ -115,7 +115,7 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Fri
         page.get_by_label("The new wording").fill("Aloft, in circles.")
         page.get_by_role("button", name="Change it").click()
         expect(hers.page.locator("#threads")).to_contain_text("Aloft, in circles.")
-        expect(hers.page.get_by_label("Your answer")).to_have_value("Half a thought")
+        expect(hers.page.get_by_label("Your comment")).to_have_value("Half a thought")
 
         page.get_by_label("More", exact=True).click()
         page.get_by_role("link", name="Add tags").click()

@@ -195,8 +195,8 @@ def test_all_three_consent_in_the_browser(three: Three, chromium: Browser) -> No
     anna.locator("#title").fill(QUESTION)
     anna.get_by_label("may pass it on").check()
     anna.get_by_role("button", name="Publish for").click()
+    carla.locator("#sidebar").get_by_role("link", name="Questions").click()
     expect(carla.get_by_text("grumpy may know")).to_be_visible()
-    carla.get_by_role("link", name="Pass it on").click()
     carla.get_by_role("button", name="Pass it on to grumpy").click()
     expect(carla.get_by_text("You passed it on to grumpy")).to_be_visible()
     bea.get_by_role("link", name=QUESTION).click()
@@ -204,6 +204,7 @@ def test_all_three_consent_in_the_browser(three: Three, chromium: Browser) -> No
         bea.get_by_label("Your answer").fill(words)
         bea.get_by_role("button", name=button).click()
         expect(bea.locator(".said", has_text=words)).to_be_visible()
-    expect(anna.locator(".said")).to_have_text(["Bea answers: Grease it."])
+    expect(anna.locator(".said")).to_have_text(["Grease it."])
+    expect(anna.locator(".comment .who")).to_contain_text("Bea, through Carla")
     for visit in visits:
         visit.close()

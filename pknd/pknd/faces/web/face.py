@@ -46,6 +46,7 @@ from pknd.faces.web.common.words import (
     sentence,
     speaker,
     speaker_of,
+    spoken_by,
     when,
 )
 from pknd.faces.web.compiled_templates import CompiledTemplates
@@ -126,12 +127,11 @@ class Near:
     def _without_pair(self, by: Speaker) -> Speaker:
         return replace(by, note="connected") if by.note in self._notes_of_pairs else by
 
-    def connection_called(self, name: str | None) -> Person | None:
-        """Find the connection with this name. A go-between tells no more than a name."""
-        return next((person for person in self.connections if name and name == person.name), None)
-
     def speaker(self, item: ItemSummary) -> Speaker:
-        """The author of an item."""
+        """The author of an item, or the person whose words it carries."""
+        return spoken_by(item.speaker, self._author(item))
+
+    def _author(self, item: ItemSummary) -> Speaker:
         if item.feed:
             return Speaker(item.feed, item.feed, 0, is_feed=True)
         person = self._by_id.get(item.author)
@@ -160,7 +160,7 @@ class Near:
         has_left = (
             person is not None and item.audience in person.former_circles and person.trust is Trust.NONE
         )
-        return former_member(by, item.audience) if has_left else by
+        return spoken_by(item.speaker, former_member(by, item.audience) if has_left else by)
 
     def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
         """A person who is named in a remark."""
@@ -186,7 +186,10 @@ class Near:
     def commenter(self, comment: Comment) -> Speaker:
         by = self.by_id(comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own)
         # The list of people lacks the name that a colleague has in a circle.
-        return replace(by, name=comment.author_name) if by.far == 1 and not comment.author_claimed else by
+        if by.far == 1 and not comment.author_claimed:
+            by = replace(by, name=comment.author_name)
+        # Verdicts and shares come here too.
+        return spoken_by(comment.speaker, by) if isinstance(comment, Comment) else by
 
 
 def _is_stranger(person: Person) -> bool:
@@ -274,7 +277,7 @@ class Face:
             "circle_names": services.library.collections.circle_names,
             "notifications": services.notifications,
             "left_teams": self.left_teams,
-            "may_remark": lambda item: not item.moved_to and item.audience not in self.left_teams(),
+            "may_remark": self.may_remark,
             "team_names": self.team_names,
             "pairs": self.pairs,
             "only_in_teams": self.only_in_teams,
@@ -299,6 +302,11 @@ class Face:
         view = self.social.people.view
         return [audience_label(view, one) for one in view.left]
 
+    def may_remark(self, item: ItemDetail) -> bool:
+        """Tell whether an item's view has forms for remarks. A sent note is discussed in its question."""
+        is_sent_note = item.origin is not None and not item.origin.kept
+        return not (item.moved_to or is_sent_note or item.audience in self.left_teams())
+
     def only_in_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
         view = self.social.people.view
@@ -316,7 +324,10 @@ class Face:
     def pairs(self) -> dict[str, str | None]:
         """Map the name of each team of two to the other person's id, once that person has joined."""
         view = self.social.people.view
-        return {audience_label(view, team): other and did_key(other) for team, other in view.pairs.items()}
+        return {
+            audience_label(view, team): did_key(other) if other else None
+            for team, other in view.pairs.items()
+        }
 
     def is_contact(self, person: str) -> bool:
         """Tell whether an id is that of a friend, a colleague or a connection."""

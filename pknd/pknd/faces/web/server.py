@@ -36,7 +36,7 @@ from pknd.faces.web.pages import (
     versions,
 )
 from pknd.faces.web.phone import settings as phone_settings
-from pknd.faces.web.questions import asking, enclosures
+from pknd.faces.web.questions import asking, enclosures, listing
 from pknd.faces.web.search import searching, typing_help
 from pknd.faces.web.sent_forms import SentForms
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
@@ -90,6 +90,7 @@ def all_routes() -> list[web.RouteDef]:
         inbox,
         notifications,
         asking,
+        listing,
         typing_help,
         searching,
         reading,

@@ -14,7 +14,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import Cid, parse_cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
 from pknd.base.advice import join_command
@@ -118,7 +118,9 @@ class Introductions:
             f"# Connect with {me}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
-        enclosed = Enclosed(await self._enclosures.sign(text, {}, to.person), introduces=True)
+        enclosed = Enclosed(
+            await self._enclosures.sign(text, {}, to.person, parse_cid(to.question)), introduces=True
+        )
         await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
         written = await self._answers.write(ref, to, words, enclosed)
         notice = f"{to.name} can accept for seven days, unless you delete this comment"

@@ -34,6 +34,7 @@ from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
+from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.library.remarks.conversation import conversation_of
 from pknd.library.remarks.service import Remarks
 from pknd.social.trust.audiences import audience_label, find_audience
@@ -119,6 +120,14 @@ class QuestionList:
         setting = SKIPPED.of(side.item)
         await self._env.store.write(partial(setting.put, value=True) if wanted else setting.remove)
         return await self._described(side.item)
+
+    async def lost_notes(self, ref: str) -> tuple[str, ...]:
+        """Name the received and kept notes that would be deleted with a question."""
+
+        def work(db: sqlite3.Connection) -> tuple[str, ...]:
+            return tuple(warn_of_lost_notes(db, self._publisher.people, find_item(db, ref).record.item_id))
+
+        return await self._env.store.read(work)
 
     def _question(self, db: sqlite3.Connection, ref: str) -> Side:
         record = find_item(db, ref).record

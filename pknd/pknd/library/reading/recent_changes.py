@@ -19,6 +19,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.reading.trash import batch_folder
+from pknd.library.remarks.answer_notes import speaker_of
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
@@ -53,6 +54,9 @@ class Change(NamedTuple):
     """The pages and files of a batch, in words."""
     blank_fronts: int = 0
     """So many of its items stand for folders, and are no pages."""
+    is_question: bool = False
+    speaker: str | None = None
+    """The person whose words a new item only carries."""
 
 
 class Changes(NamedTuple):
@@ -222,6 +226,8 @@ def _told(
         bool(moves),
         excerpt_here(db, lead) if lead else "",
         blank_fronts=int(is_blank_front(db, state.item)),
+        is_question=state.kind == "question",
+        speaker=speaker_of(db, lead.record) if lead else None,
     )
 
 

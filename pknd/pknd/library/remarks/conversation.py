@@ -45,6 +45,7 @@ def conversation_of(db: sqlite3.Connection, view: PeopleView, side: Side) -> Con
             cid_text(passed.item) for passed in referrals if passed.version and not passed.has_ended
         ),
         skipped=SKIPPED.of(side.item).exists(db),
+        connected=side.referral is not None and _is_connected(view, side.referral.asker),
     )
 
 
@@ -117,7 +118,13 @@ def _described(
         reply_name=other.name if other and (can_reply or can_accept) else None,
         reply_problem=other.problem if other else "",
         introduces=can_accept,
+        connected=_is_connected(view, contribution.speaker),
     )
+
+
+def _is_connected(view: PeopleView, name: str | None) -> bool:
+    """Tell whether a connection has this name. A go-between tells no more than a name."""
+    return any(" ".join(view.names.get(person, "").split()) == name for person in view.connected)
 
 
 def _aside(view: PeopleView, side: Side, post: Post) -> str:

@@ -33,6 +33,13 @@ class Speaker:
     has_left: bool = False
     is_trusted: bool = False
     is_feed: bool = False
+    carrier: Speaker | None = None
+    """The person who passed the words on. The user has only her word for the name."""
+
+    @property
+    def short_name(self) -> str:
+        """The name without that of a carrier."""
+        return self.id if self.carrier else self.name
 
     @property
     def own(self) -> bool:
@@ -40,7 +47,18 @@ class Speaker:
 
     @property
     def address(self) -> str:
+        if self.carrier:
+            return self.carrier.address
         return "/entries" if self.is_feed else f"/people/{self.id}"
+
+
+def spoken_by(name: str | None, author: Speaker) -> Speaker:
+    """Credit the person `name`, if there is one, with words that their author only carries."""
+    if name is None:
+        return author
+    carrier = "you" if author.own else author.name
+    note = author.note if author.far == STRANGER else ""
+    return Speaker(name, f"{name}, through {carrier}", max(author.far, 1), note, carrier=author)
 
 
 def speaker(

@@ -164,7 +164,7 @@ class CommentLinks:
         }
 
         def texts() -> dict[str, str]:
-            return {one.id: _guarded(one.text) for one in item.comments if one.id in links}
+            return {one.id: _guarded(one.own_words) for one in item.comments if one.id in links}
 
         return cls(links, await asyncio.to_thread(texts) if links else {})
 

@@ -26,6 +26,7 @@ from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.players import with_players
 from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
+from pknd.faces.web.questions.conversation import surroundings_of, without_preamble
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
 from pknd.library.live.service import Writer
@@ -70,6 +71,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
     if detail.episode and not (request.query or detail.comment_count or detail.trashed):
         return go_to(f"/items/{detail.episode}")
+    detail = without_preamble(detail)
     near = await face.speakers_of(detail)
     by = near.by_id(
         detail.author,
@@ -109,6 +111,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         else (),
         usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
         threads=await threads(face, detail, near, text.html),
+        around=await surroundings_of(face, detail),
+        replying=request.query.get("reply"),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
         with_links=await CommentLinks.of(face, detail),
@@ -160,7 +164,9 @@ async def _similar(request: web.Request) -> web.StreamResponse:
     if "part" not in request.query:
         return await render_about(request, "linked.html", item, references=item.related, paging=None)
     named = {one.title for one in item.backlinks if not one.stranger}
-    others = [one for one in item.related if one.title not in named]
+    named |= {comment.note.title for comment in item.comments if comment.note}
+    referrals = item.conversation.referrals if item.conversation else ()
+    others = [one for one in item.related if one.title not in named and one.id not in referrals]
     return face.render(request, "item/similar.html", references=others)
 
 
@@ -173,9 +179,9 @@ def _digests(item: ItemDetail) -> tuple[str, str, str]:
     """Digest the links, the comments and the rest of what a view shows."""
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
-        digest((item.comments, item.comment_count, item.verdicts, item.sign_offs)),
+        digest((item.comments, item.comment_count, item.verdicts, item.sign_offs, item.conversation)),
         digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by))
-        + digest((item.recordings, item.transcripts, len(item.spoken))),
+        + digest((item.recordings, item.transcripts, len(item.spoken), item.passing)),
     )
 
 

@@ -10,6 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.questions import KeepRequest
 from pkn_protocol.control.recognition import CorrectRequest
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NoticeCode
@@ -18,7 +19,7 @@ from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors.draft_forms import typed_tags
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, Face, field, go_to, own_address
 from pknd.library.publishing.premises import Overtaken
 from pknd.library.remarks.quotes import QuoteMissingError
 from pknd.library.remarks.seen_readers import ReadersChangedError
@@ -147,7 +148,7 @@ async def _share(sent: web.Request) -> web.StreamResponse:
     except Overtaken as error:
         return _overtaken(sent, error, request.note)
     if shared.kind == Kind.QUESTION:
-        return go_to(f"/items/{ref}")
+        return go_to(own_address(field(fields, "back")) or f"/items/{ref}")
     # An entry of a feed has become an item of its own.
     return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
 
@@ -173,7 +174,11 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         onward=field(fields, "onward") == "yes",
     )
     try:
-        written = await face.library.remarks.comment(request.match_info["item"], wanted)
+        if field(fields, "keep") and wanted.reply_to:
+            keeping = KeepRequest(wanted.text, wanted.onward)
+            written = await face.finding.kept_notes.keep(wanted.reply_to, keeping)
+        else:
+            written = await face.library.remarks.comment(request.match_info["item"], wanted)
     except ReadersChangedError as error:
         if not wanted.text:
             raise

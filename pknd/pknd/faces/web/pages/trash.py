@@ -12,7 +12,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Face, digest, field, go_to
+from pknd.faces.web.face import FACE, Face, digest, field
 from pknd.library.reading.folders import TrashedFolder
 
 
@@ -59,8 +59,10 @@ async def _delete(request: web.Request) -> web.StreamResponse:
         return face.saved(request, f"/items/{done.id}", done.warnings if trashes else done.notes)
     onward = f"/items/{back}#comments" if back else "/"
     if done.former_readers:
-        return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
-    return go_to(onward)
+        return face.render(
+            request, "retracted.html", readers=done.former_readers, warnings=done.warnings, onward=onward
+        )
+    return face.saved(request, onward, done.warnings)
 
 
 async def _erase_item(request: web.Request) -> web.StreamResponse:

@@ -63,8 +63,19 @@ async def _history(request: web.Request) -> web.StreamResponse:
     items, ref, page = request.app[FACE].library.items, request.match_info["item"], asked_page(request)
     item, history = await items.show(ref, fetch=False, timeout_s=0), await items.history(ref, page)
     paging, has_old = Paging(page, history.total), await items.has_old_versions(item)
+    lost_notes: tuple[str, ...] = ()
+    if has_old and item.conversation:
+        # The user may have no right to drop them, which the form then says.
+        with contextlib.suppress(DomainError):
+            lost_notes = (await items.old_versions.lost_notes(item.item)).warnings
     return await render_about(
-        request, "history.html", item, versions=history.versions, paging=paging, has_old_versions=has_old
+        request,
+        "history.html",
+        item,
+        versions=history.versions,
+        paging=paging,
+        has_old_versions=has_old,
+        lost_notes=lost_notes,
     )
 
 

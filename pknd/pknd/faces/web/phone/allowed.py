@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 _READ = (
     "/entries",
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
+    *("/questions", "/questions/events"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/folder/progress", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
@@ -32,7 +33,7 @@ _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
     *("/drafts/" + part for part in ("save", "discard", "difference")),
-    *("/questions", "/items/{item}/onward"),
+    *("/questions", "/questions/{item}/{act:close|reopen|skip|unskip}", "/items/{item}/onward"),
     *("/preview", "/folder/restore", "/news/seen", "/entries", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),

@@ -9,6 +9,7 @@ from aiohttp import web
 
 from pkn_protocol.control.enclosures import EncloseRequest, IntroduceRequest, PreviewRequest
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -39,15 +40,15 @@ async def _show_note(request: web.Request) -> web.StreamResponse:
         return await _preview(request, PreviewRequest(note))
     template = "questions/notes.html" if "part" in request.query else "questions/choose_note.html"
     notes = await _own_notes(face, words)
-    return face.render(request, template, question=request.match_info["item"], words=words, notes=notes)
+    return face.render(request, template, question=request.match_info["item"], words=words, found_notes=notes)
 
 
-async def _own_notes(face: Face, typed: str) -> list[ItemSummary]:
+async def _own_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetail]:
     """Find notes that the user could send. The last word may be unfinished, and no word lists the newest."""
     found: Sequence[ItemSummary]
     if link := ITEM_LINK.fullmatch(typed):
-        found = [await face.library.items.show(without_address(link[0]), fetch=False, timeout_s=0)]
-    elif words := plain_words(typed):
+        return [await face.library.items.show(without_address(link[0]), fetch=False, timeout_s=0)]
+    if words := plain_words(typed):
         begun = f"{words}*" if ends_unfinished(words) else words
         wanted = QueryRequest(begun, author="me", limit=_CANDIDATES, scope=Scope.LOCAL, words_only=True)
         found = (await final_result(face.finding.queries.query(wanted))).hits
@@ -65,9 +66,8 @@ async def _enclose(request: web.Request) -> web.StreamResponse:
         problem = "nothing was sent yet: look at the changed copy first" if field(fields, "send") else ""
     elif field(fields, "send"):
         try:
-            sent = await face.finding.note_answers.send(
-                request.match_info["item"], EncloseRequest(text, words)
-            )
+            wanted = EncloseRequest(text, words, for_readers=field(fields, "send") == "readers")
+            sent = await face.finding.note_answers.send(request.match_info["item"], wanted)
             return face.saved(request, f"/items/{sent.item}", sent.warnings)
         except DomainError as error:
             problem = error.line()

@@ -15,18 +15,18 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, RoleRequest
-from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.news.home import needs_own_home, own_home, warnings_of
 from pknd.faces.web.news.inbox import is_read
+from pknd.faces.web.questions.listing import first_questions, needs_user
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
 from pknd.finding.news.people import own_departure
 from pknd.social.trust.audiences import audience_label, circles_called
 
-_RECENT, _QUESTIONS = 8, 5
+_RECENT = 8
 _MOST_NEWS = 200
 """Changed pages that are read for "Since your last visit"."""
 _ACTS = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
@@ -82,9 +82,7 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
     shelf, wanted = face.library.shelf, TreeRequest(circle.name)
     since = await shelf.visit(circle.name, is_seen=is_read(request))
     news = since and await recent_lines(face, wanted, limit=_MOST_NEWS, since=since)
-    asked = await face.library.items.listed(
-        ListFilter(audience=circle.name, unanswered=True, limit=_QUESTIONS)
-    )
+    questions = await first_questions(face, None if is_start else circle.name)
     return face.render(
         request,
         "circle.html",
@@ -97,7 +95,8 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
             for one in await face.network.deliveries.undelivered()
             if is_start or one.audience == circle.name
         ],
-        questions=asked.items,
+        questions_for_you=[question for question in questions if needs_user(question)],
+        questions=[question for question in questions if not needs_user(question)],
         **(await warnings_of(request) if is_start else {"alerts": ()}),
         **context,
         **await folder_context(face, wanted, near),

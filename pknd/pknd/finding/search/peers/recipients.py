@@ -106,7 +106,8 @@ class Recipients:
         view = self._view
         teams = [team.id for team in view.circles.values() if not followed_team(team)]
         audiences = (TRUSTED, *teams) if self._readers is None else (self._audience,)
-        groups, people = [], set()
+        groups: list[str] = []
+        people: set[AuthorId] = set()
         for audience in filter(view.readers, audiences):
             team = view.circles.get(audience)
             if audience in view.pairs:
@@ -124,6 +125,7 @@ class Recipients:
             circle_label(view, team)
             for team in (view.circles.values() if self._readers is None else ())
             if view.asked_teams.get(team.id) is switch
+            and team.id not in view.pairs
             and not followed_team(team)
             and not view.companions.isdisjoint(view.members(team.id))
         )

@@ -111,7 +111,7 @@ document.addEventListener("mousedown", (event) => (popup.contains(event.target) 
 document.addEventListener("keydown", (event) => {
   if (!event.target.matches("textarea[data-complete]") || composes(event)) return;
   if (open && !same(open.now, typed(event.target))) close(); // the cursor has moved
-  if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit();
+  if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit(event.target.form.querySelector("[data-default]"));
   else if (["Escape", "ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return close();
   else if (open && event.key === "ArrowDown") highlightNext(1);
   else if (open && event.key === "ArrowUp") highlightNext(-1);

@@ -1,0 +1,87 @@
+"""The parts that the view of a question, or of an answer's note, has beyond those of any item."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+from markupsafe import Markup
+
+from pkn_protocol.control.discovering import SolvedRequest
+from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import Face
+from pknd.faces.web.pages.formatted import formatted
+
+_MAX_NOTES = 10
+"""Notes whose text stands in one view. Further ones are links."""
+_FETCH_SECONDS = 2.0
+_LONG_CHARS = 1_500
+
+
+@value_class
+class NoteText:
+    """The note within an answer. A long one is shown in part."""
+
+    html: Markup | None
+    is_long: bool
+    is_missing: bool
+
+
+@value_class
+class Surroundings:
+    """`notes` go by their item. `referrals` pass the question on for the user."""
+
+    notes: dict[str, NoteText]
+    referrals: tuple[ItemDetail, ...] = ()
+    solved: tuple[ItemSummary, ...] = ()
+    """Similar questions that are solved, while this one waits."""
+    lost_notes: tuple[str, ...] = ()
+    """A sentence for each note that would be deleted with it."""
+
+
+async def surroundings_of(face: Face, item: ItemDetail) -> Surroundings:
+    conversation = item.conversation
+    if conversation is None:
+        return Surroundings({})
+    note_ids = [comment.note.id for comment in item.comments if comment.note and comment.note.id]
+    notes = await _shown(face, note_ids[:_MAX_NOTES], fetch=True)
+    solved: tuple[ItemSummary, ...] = ()
+    if conversation.waits:
+        solved = (await face.finding.discovering.solved_like(SolvedRequest(item.title))).items
+    return Surroundings(
+        {note.item: await _note_text(face, note) for note in notes},
+        tuple(await _shown(face, list(conversation.referrals), fetch=False)),
+        solved,
+        await face.finding.questions.lost_notes(item.item) if item.decides else (),
+    )
+
+
+def without_preamble(item: ItemDetail) -> ItemDetail:
+    """Take the line "Anna asks:" off a passed-on question, and a quote that only repeats the title."""
+    preamble = f"{item.speaker} asks:\n\n"
+    if item.conversation is None or not (item.speaker and item.text and item.text.startswith(preamble)):
+        return item
+    text = item.text.removeprefix(preamble)
+    quote, _, carriers_words = text.partition("\n\n")
+    if quote.strip() == f"> {item.title}" and not carriers_words.strip():
+        text = item.title
+    return replace(item, text=text, excerpt="")
+
+
+async def _shown(face: Face, items: list[str], *, fetch: bool) -> list[ItemDetail]:
+    async def show(item: str) -> ItemDetail | None:
+        try:
+            return await face.library.items.show(item, fetch=fetch, timeout_s=_FETCH_SECONDS)
+        except DomainError:
+            # It was deleted just now. The next change of the view says so.
+            return None
+
+    return [item for item in await asyncio.gather(*map(show, items)) if item is not None]
+
+
+async def _note_text(face: Face, note: ItemDetail) -> NoteText:
+    text = await formatted(face, note, has_byline=True, buttons=False)
+    return NoteText(text.html, len(note.text or "") > _LONG_CHARS, note.text_state is TextState.UNREACHABLE)

@@ -1,0 +1,84 @@
+"""The list of questions, and the acts that take one off it."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from aiohttp import web
+
+from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, WAIT, Question, QuestionFilter
+from pknd.faces.web.common.events import send_changes
+from pknd.faces.web.face import FACE, Face, digest, field, go_to, number, own_address
+
+_ROWS, _MAX_ROWS = 100, 1_000
+_ON_HOME = 5
+_NOTICES = {
+    "close": "it is closed, and its readers see that it needs no more answers",
+    "skip": "it is off your list, and nobody is told",
+}
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/questions", _list),
+        web.get("/questions/events", _events),
+        web.post("/questions/{item}/{act:close|reopen|skip|unskip}", _act),
+    ]
+
+
+async def first_questions(face: Face, audience: str | None = None) -> list[Question]:
+    """Choose the questions for a home view: the user's answered ones, then those that they can help with."""
+
+    def urgency(question: Question) -> tuple[bool, ...]:
+        return question.act != READ, question.group != HELP, question.act == WAIT
+
+    found = await face.finding.questions.listed(QuestionFilter(audience=audience, limit=_MAX_ROWS))
+    return sorted(found.questions, key=urgency)[:_ON_HOME]
+
+
+def needs_user(question: Question) -> bool:
+    return question.act == READ or question.group == HELP
+
+
+async def questions_digest(face: Face) -> str:
+    """Digest the waiting questions, without the searches for their hints."""
+    return digest(await face.finding.questions.listed(QuestionFilter(limit=_MAX_ROWS, hints=False)))
+
+
+async def _list(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    limit = min(max(number(request.query, "limit"), _ROWS), _MAX_ROWS)
+    wanted = QuestionFilter(all="all" in request.query, limit=limit)
+    # The digest comes first, so that no change slips between the two.
+    shown_digest = await questions_digest(face)
+    return face.render(
+        request,
+        "questions/list.html",
+        found=await face.finding.questions.listed(wanted),
+        wanted=wanted,
+        groups=GROUP_TITLES,
+        next_limit=min(2 * limit, _MAX_ROWS),
+        back=request.path_qs,
+        digest=shown_digest,
+    )
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    return await send_changes(request, partial(questions_digest, request.app[FACE]))
+
+
+async def _act(request: web.Request) -> web.StreamResponse:
+    face, name = request.app[FACE], request.match_info["act"]
+    fields, questions = await face.form(request), face.finding.questions
+    acts: dict[str, Callable[[str], Awaitable[Question]]] = {
+        "close": questions.close,
+        "reopen": questions.reopen,
+        "skip": questions.skip,
+        "unskip": partial(questions.skip, wanted=False),
+    }
+    question = await acts[name](request.match_info["item"])
+    back = own_address(field(fields, "back"))
+    if back and name in _NOTICES:
+        return face.saved(request, back, [f"“{question.title}”: {_NOTICES[name]}"])
+    return go_to(back or f"/items/{question.item}")

@@ -1,0 +1,96 @@
+"""Anna asks her team, Carla passes it on to her friend Bea, and Dora finds the answer later."""
+
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
+
+QUESTION = "Why does my kettle trip the fuse?"
+NOTE = "# Repair log\n\nA kettle trips the fuse when its element leaks. Use a megohmmeter."
+
+
+@pytest.fixture
+def four(tmp_path):
+    anna, carla, dora, bea = nodes = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Dora", "Bea")]
+    with running(*nodes):
+        anna.pkn("team", "new", "works")
+        link = anna.pkn("invite", "--team", "works")["invitation"]
+        carla.pkn("join", link)
+        dora.pkn("join", link)
+        bea.pkn("join", carla.pkn("invite")["invitation"])
+        anna.publish("# Holiday\n\nOur trip was lovely.", "--to", "private")
+        bea.publish("# Kitchen\n\nI mended the kettle that tripped the fuse.", "--to", "trusted")
+        bea.publish(NOTE, "--to", "private")
+        settle()
+        yield nodes
+
+
+def press(page, name, role="button"):
+    page.get_by_role(role, name=name).first.click()
+
+
+def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
+    visits = [Visit(chromium, node) for node in four]
+    anna, carla, dora, bea = (visit.page for visit in visits)
+    anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
+    press(anna, "Ask works")
+    for page in (carla, bea):
+        press(page, "Questions", "link")
+    press(carla, "Pass it on to Bea")
+    expect(bea.get_by_text("Anna asks, through Carla")).to_be_visible()
+    press(bea, "Send my note", "link")
+    title = bea.locator("#copy h1, #copy h2").inner_text()
+    press(bea, "Send for Anna and the readers")
+    expect(anna.locator(".enclosed .prose")).to_contain_text("kettle")
+
+    settle()
+    dora.goto(urljoin(dora.url, "/questions"))
+    press(dora, QUESTION, "link")
+    expect(dora.locator(".enclosed")).to_have_text("Bea sent Anna a note. Only Anna and Carla can read it.")
+    press(anna, "This solved it, keep the note for works")
+    expect(dora.locator(".enclosed .prose")).to_contain_text("kettle")
+    expect(bea.locator(".verdict")).to_contain_text("Solved")
+
+    dora.goto(urljoin(dora.url, "/search?q=kettle+fuse"))
+    expect(dora.locator(".results > li").first).to_contain_text("Solved")
+    expect(dora.locator(".results > li", has_text=title)).to_contain_text("Bea, through Anna")
+    dora.get_by_label("Your question").fill("My kettle trips the fuse")
+    press(dora, "Ask works")
+    expect(dora.get_by_text(f"A similar question is solved: {QUESTION}")).to_be_visible()
+    assert not four[2].pkn("who", "kettle")["people"]
+
+    bea.locator(".comment summary", has_text="Delete").first.click()
+    expect(bea.get_by_text("is deleted too, and any copy that was kept")).to_be_visible()
+    for visit in visits:
+        visit.close()
+
+
+def test_everybody_can_say_no(four, chromium):
+    four[0].pkn("ask", "Who has the van?", "--to", "works")
+    settle()
+    visits = [Visit(chromium, four[0]), Visit(chromium, four[2])]
+    anna, dora = (visit.page for visit in visits)
+    for page in (anna, dora):
+        page.goto(urljoin(page.url, "/questions"))
+    rows = dora.locator(".questions > li")
+    expect(rows).to_contain_text("Anna asks in works")
+    press(anna.locator("main"), "Close")
+    expect(rows).to_have_count(0)
+    press(anna, "Show all", "link")
+    press(anna, "Reopen")
+    press(dora, "Not me")
+    expect(dora.get_by_text("No question waits.")).to_be_visible()
+    expect(anna.locator(".questions > li")).not_to_contain_text("Closed")
+    press(dora, "Show all", "link")
+    press(dora, "List it again")
+    press(dora, "Only those that wait", "link")
+    expect(rows).to_have_count(1)
+    for visit in visits:
+        visit.close()
