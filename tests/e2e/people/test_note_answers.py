@@ -355,7 +355,7 @@ def test_the_whole_story_in_three_browsers(three, chromium):
     press(anna, "Send to Bea")
     anna.wait_for_url("**/items/*")
     settle()
-    assert three[2].pkn("show", "And my oven?")["audience"] == "me"
+    assert three[2].pkn("show", anna.url.rpartition("/")[2])["audience"] == "me"
     three[0].pkn("team", "add", "Anna and Bea", "Carla")
     anna.reload()
     expect(anna.locator("#sidebar")).to_contain_text("Anna and Bea")

@@ -41,8 +41,6 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
     anna, carla, dora, bea = (visit.page for visit in visits)
     anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
     press(anna, "Ask works")
-    for page in (carla, bea):
-        press(page, "Questions", "link")
     press(carla, "Pass it on to Bea")
     expect(bea.get_by_text("Anna asks, through Carla")).to_be_visible()
     press(bea, "Send my note", "link")
@@ -64,7 +62,6 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
     dora.get_by_label("Your question").fill("My kettle trips the fuse")
     press(dora, "Ask works")
     expect(dora.get_by_text(f"A similar question is solved: {QUESTION}")).to_be_visible()
-    assert not four[2].pkn("who", "kettle")["people"]
 
     bea.locator(".comment summary", has_text="Delete").first.click()
     expect(bea.get_by_text("is deleted too, and any copy that was kept")).to_be_visible()

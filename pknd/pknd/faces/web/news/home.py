@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 from typing import Any
 
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.query import Scope
-from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.status import NEWER_RELEASE, PARTNERS_LEARN
-from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.control.summaries import ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, field, go_to
+from pknd.faces.web.questions.listing import first_questions, questions_digest
 
 _NEWS_LINES = 12
-_LATELY, _QUESTIONS = 5, 3
+_LATELY = 5
 _NUMBER_CHARS = 16
 
 
@@ -38,10 +36,11 @@ async def own_home(request: web.Request) -> web.StreamResponse:
     on_phone = ON_PHONE in request.app
     if not on_phone and await services.library.identity.awaits_name():
         return go_to("/welcome")
+    asked = await questions_digest(face)
     news, mine, questions = await asyncio.gather(
         services.finding.news.news(limit=_NEWS_LINES, bundled=True),
         services.library.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
-        _questions(face),
+        first_questions(face),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
     near, undelivered = await face.near(), await services.network.deliveries.undelivered()
@@ -54,8 +53,8 @@ async def own_home(request: web.Request) -> web.StreamResponse:
         looked=news.looked,
         left=news.left,
         unseen=news,
-        questions=[(question, await _passing(face, question)) for question in questions],
-        digest=_digest(news, questions, undelivered),
+        questions=questions,
+        digest=_digest(news, asked, undelivered),
         undelivered=undelivered,
         circles=[team for team in await face.circles(counted=True) if team.name not in face.pairs()],
         viewed=await services.library.shelf.viewed(_LATELY),
@@ -111,16 +110,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     return go_to("/inbox" if "inbox" in fields else "/")
 
 
-async def _questions(face: Face) -> list[ItemSummary]:
-    asked = await face.library.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
-    return [question for question in asked.items if question.trust is not Trust.SELF][:_QUESTIONS]
-
-
-async def _passing(face: Face, question: ItemSummary) -> Passing | None:
-    return (await face.library.items.show(question.item, fetch=False, timeout_s=0)).passing
-
-
-def _digest(news: News, questions: Sequence[ItemSummary], undelivered: object) -> str:
+def _digest(news: News, questions: str, undelivered: object) -> str:
     return digest(
         (
             news.upto,
@@ -130,7 +120,7 @@ def _digest(news: News, questions: Sequence[ItemSummary], undelivered: object) -
             news.members,
             news.refused,
             news.roles,
-            [one.id for one in questions],
+            questions,
             undelivered,
         )
     )
@@ -141,6 +131,6 @@ async def _events(request: web.Request) -> web.StreamResponse:
 
     async def current() -> str:
         news = await face.finding.news.news(limit=_NEWS_LINES, bundled=True)
-        return _digest(news, await _questions(face), await face.network.deliveries.undelivered())
+        return _digest(news, await questions_digest(face), await face.network.deliveries.undelivered())
 
     return await send_changes(request, current)
