@@ -32,7 +32,8 @@ def note_leads(app: App, status: Status | None = None) -> None:
         app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
-        app.note(f"to change it: {typed('config set {} true|false', GIVE_LEADS)}")
+        other = "false" if answer == "true" else "true"
+        app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, other)}")
     elif is_due(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
         if leads.gives:
             app.note(f"pkn names your friends to others. {PARTNERS_LEARN}")

@@ -10,6 +10,7 @@ from contextlib import suppress
 import click
 
 from pkn_cli.failures import AlreadyTold, Exit, Failure, Interrupted
+from pkn_cli.output.advised import unbroken
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.output.wrapping import wrapped_for
@@ -76,7 +77,7 @@ def _usage(error: click.UsageError) -> Failure:
         error = click.NoSuchOption(error.option_name, error.message, similar, error.ctx)
     message = error.format_message().rstrip(".")
     path = error.ctx.command_path if error.ctx is not None else "pkn"
-    hint = f"see {path} --help"
+    hint = f"see {unbroken(f'{path} --help')}"
     if isinstance(error, click.NoSuchCommand) and error.ctx and isinstance(error.ctx.command, click.Group):
         # click would answer `rename` with `remove`.
         message = error.message.rstrip(".")

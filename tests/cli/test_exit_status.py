@@ -45,6 +45,7 @@ LINES = {
     "who": "who x",
     "watch": "watch x --save y",
     "news": "news",
+    "questions": "questions",
     "show": "show x",
     "get": "get x",
     "open": "open x",
@@ -73,7 +74,7 @@ LINES = {
     "web": "web --no-browser",
 }
 """A line of each command that asks the daemon for something."""
-WITHOUT_A_DAEMON = ("up", "backup", "restore", "repair", "mcp", "completion", "service", "doctor")
+WITHOUT_A_DAEMON = ("demo", "up", "backup", "restore", "repair", "mcp", "completion", "service", "doctor")
 WRONG = (
     ErrorCode.BAD_REQUEST,
     ErrorCode.BAD_QUERY,

@@ -7,7 +7,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from functools import cache
-from itertools import cycle
+from itertools import cycle, pairwise
 from pathlib import Path
 
 import click
@@ -158,7 +158,21 @@ def test_no_message_puts_a_command_together_by_itself():
             for call in calls(tree, "typed", "shell_command")
             if not call.args or isinstance(call.args[0], ast.JoinedStr | ast.BinOp)
         ]
+        found += [f"{path}:{line}" for line in lines_that_add_to_a_command(tree)]
     assert found == []
+
+
+def lines_that_add_to_a_command(tree: ast.Module) -> Iterator[int]:
+    """Find an option or a placeholder behind a finished command, where a line could end before it."""
+    commands = set(calls(tree, "typed"))
+    assignments = [node for node in ast.walk(tree) if isinstance(node, ast.Assign) and node.value in commands]
+    names = {ast.unparse(assignment.targets[0]) for assignment in assignments}
+    for text in ast.walk(tree):
+        for part, following in pairwise(text.values if isinstance(text, ast.JoinedStr) else ()):
+            if isinstance(part, ast.FormattedValue) and isinstance(following, ast.Constant):
+                is_command = part.value in commands or ast.unparse(part.value) in names
+                if is_command and re.match(r" (-|[A-Z]{3}|$)", str(following.value)):
+                    yield part.lineno
 
 
 @pytest.mark.needs("posix")

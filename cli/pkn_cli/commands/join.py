@@ -18,7 +18,7 @@ from pkn_cli.failures import AlreadyTold
 from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.leads import note_leads
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
-from pkn_cli.output.advised import typed
+from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.joins import note_searches
@@ -156,7 +156,8 @@ def _welcome(app: App, circle: Circle) -> None:
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return
-    app.note(f"its people read what you publish with --to {word}; the link made nobody trust anybody")
+    option = shell_command("--to {}", circle.name)
+    app.note(f"its people read what you publish with {option}; the link made nobody trust anybody")
     if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
     else:

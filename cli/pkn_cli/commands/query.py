@@ -143,7 +143,8 @@ def _offer_teams(app: App, teams: tuple[str, ...]) -> None:
     for team in teams:
         is_on = click.confirm(f"Send your searches to {harmless(team)} from now on?", err=True)
         app.client.call(SET_SEARCHES.of(team), SearchesRequest(is_on))
-    app.note(f"to change it: {typed('team searches NAME on|off')}")
+        change = typed("team searches {} {}", team, "off" if is_on else "on")
+        app.note(f"to change it: {change}")
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:

@@ -43,7 +43,7 @@ def questions() -> None:
 @questions.command(
     "list",
     prints="each question with its state, hint and next step, under You can help, Yours and Others.",
-    examples=["pkn questions", "pkn questions --all --team garden"],
+    examples=["pkn questions list", "pkn questions list --all --team garden"],
 )
 @click.option("--all", "every", is_flag=True, help="Also the solved, closed, skipped and quiet ones.")
 @options.team()

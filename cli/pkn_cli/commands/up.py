@@ -197,7 +197,7 @@ def _asked_name(app: App) -> str:
         raise Failure(
             "usage",
             "the first start needs your name, as others will see it",
-            f"give it with: {typed('up')} --name NAME",
+            f"give it with: {typed('up --name NAME')}",
             status=Exit.WRONG_USAGE,
         )
     name: str = click.prompt("Your name, as others will see it", err=True)

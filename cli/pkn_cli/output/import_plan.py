@@ -149,7 +149,8 @@ class _Places:
         return f"  {name}{' ' * (width - display_width(name))}{_files(files):>14}"
 
     def wrapped(self, text: str, *, indent: str = "  ") -> Iterator[str]:
-        yield from (indent + line for line in wrap(text, self._columns - len(indent)))
+        if text:
+            yield from (indent + line for line in wrap(text, self._columns - len(indent)))
 
 
 def _tail(text: str, most: int) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.context import typed
+from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.comments import Comment
@@ -26,7 +26,7 @@ def state_lines(conversation: Conversation | None) -> Iterator[str]:
     elif conversation.state == "solved":
         yield harmless(f"solved by {conversation.solved_by}") if conversation.solved_by else "solved"
     elif conversation.edited_solution and conversation.own:
-        command = typed(f"comment {item_ref(conversation.edited_solution)} --solved")
+        command = typed("comment {} --solved", item_ref(conversation.edited_solution))
         yield f"the solution was edited, which ended your mark; to mark it again: {command}"
     yield from (harmless(way.words) for way in conversation.progress)
 
@@ -36,8 +36,10 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
         return
     yield f"it came with an answer to {item_ref(origin.question)}"
     if origin.reply_name:
-        onward = " --onward" if origin.carrier and not origin.kept else ""
-        command = typed(f"comment {item_ref(origin.comment)} TEXT{onward}")
+        is_onward = origin.carrier and not origin.kept
+        command = typed(
+            "comment {} TEXT --onward" if is_onward else "comment {} TEXT", item_ref(origin.comment)
+        )
         yield harmless(f"to reply to {origin.reply_name}: {command}")
 
 
@@ -45,18 +47,18 @@ def next_command(question: Question) -> str:
     """Return the command for the next step of a listed question, with its purpose."""
     reference, passing = item_ref(question.item), question.passing or Passing()
     if question.act == SEND_NOTE and passing.notes:
-        return f"to see what would go: {typed(f'answer {reference} --with {item_ref(passing.notes[0].id)}')}"
+        preview = typed("answer {} --with {}", reference, item_ref(passing.notes[0].id))
+        return f"to see what would go: {preview}"
     if question.act == PASS_ON and passing.may_know:
-        return f"to pass it on: {typed(f'share {reference} {_to(passing.may_know[0])} --onward')}"
+        return f"to pass it on: {typed('share {} --to {} --onward', reference, _to(passing.may_know[0]))}"
     if question.act == ANSWER:
-        onward = " --onward" if question.carrier else ""
-        return f"to answer: {typed(f'answer {reference}{onward}')}"
-    return f"to read: {typed(f'show {reference}')}" if question.act == READ else ""
+        return f"to answer: {typed('answer {} --onward' if question.carrier else 'answer {}', reference)}"
+    return f"to read: {typed('show {}', reference)}" if question.act == READ else ""
 
 
 def _to(person: Contributor) -> str:
     name = person.author_name
-    return f"--to {name if name.isalpha() and not person.author_claimed else person.author}"
+    return name if name.isalpha() and not person.author_claimed else person.author
 
 
 def passing_lines(passing: Passing | None, reference: str, *, own: bool = False) -> Iterator[str]:
@@ -65,22 +67,22 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     if passing.problem:
         yield harmless(f"{passing.asker} gets no more answers: {passing.problem}")
     elif passing.asker is not None and not own:
-        yield harmless(f"to answer {passing.readers_in_words}: {typed(f'answer {reference} --onward')}")
+        yield harmless(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
     for note in passing.notes:
-        way = f"; to see what would go: {typed(f'answer {reference} --with {item_ref(note.id)}')}"
+        way = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
         yield harmless(f'your note "{note.title}" may answer it{way if passing.takes_notes else ""}')
     if passing.recipients:
         yield harmless(f"you passed it on to {', '.join(passing.recipients)}")
     elif passing.allowed and own:
         yield f"its readers may pass it on to {passing.reach_in_words}"
     elif passing.allowed and not passing.may_know:
-        yield f"to pass it on to {passing.reach_in_words}: {typed(f'share {reference} --to NAME --onward')}"
+        yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:
         name, to = person.author_name, _to(person)
         if passing.allowed:
-            way = f"to pass it on: {typed(f'share {reference} {to} --onward')}"
+            way = f"to pass it on: {typed('share {} --to {} --onward', reference, to)}"
         else:
-            way = f"you may not pass it on; to ask in your own words: {typed(f'ask {to}')}"
+            way = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', to)}"
         why = "".join(f' (wrote "{note.title}")' for note in passing.because if note.author == person.author)
         yield harmless(f"{name} may know{why}; {way}")
     if passing.disclosure and not passing.recipients:
@@ -89,14 +91,16 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
 
 def conversation_lines(comment: Comment) -> Iterator[str]:
     """Name the next steps below a comment that a friend passed on, or that brings a note."""
-    command = typed(f"comment {item_ref(comment.id)}")
+    reference = item_ref(comment.id)
+    introduce = typed("comment {} --introduce", reference)
     if comment.introduces:
-        yield "you are connected" if comment.connected else f"to accept: {command} --introduce"
+        yield "you are connected" if comment.connected else f"to accept: {introduce}"
         return
     if comment.enclosure:
-        yield f"to read the note: {typed(f'show {item_ref(comment.enclosure)}')}"
+        yield f"to read the note: {typed('show {}', item_ref(comment.enclosure))}"
     if comment.note and comment.note.can_keep:
-        yield f"to keep it for the question's readers: {command} --solved --keep"
+        yield f"to keep it for the question's readers: {typed('comment {} --solved --keep', reference)}"
     if comment.reply_readers and not comment.own:
-        connecting = "" if comment.connected else f"; to connect: {command} --introduce"
-        yield harmless(f"to reply to {comment.speaker}: {command} TEXT --onward{connecting}")
+        connecting = "" if comment.connected else f"; to connect: {introduce}"
+        reply = typed("comment {} TEXT --onward", reference)
+        yield harmless(f"to reply to {comment.speaker}: {reply}{connecting}")
