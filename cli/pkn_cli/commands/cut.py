@@ -34,9 +34,9 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     also give the text as FILE, or - for standard input. The new item (a cutting) names its source, and pkn
     show lists it there.
 
-    A cutting of another person's sealed item is private, because its author chose the readers. A cutting of
-    your own sealed item keeps its readers. More readers need your yes, and do not get the item's title
-    and tags.
+    A cutting of another person's sealed item is private, because its author chose the readers. If you may
+    write in the item's team or section, --to may name that one. A cutting of your own sealed item keeps its
+    readers. More readers need your yes, and do not get the item's title and tags.
     """
     path, text = source_given(source)
     if source is None:

@@ -7,12 +7,15 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import CutRequest, MergeRequest
+from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
+from pknd.base.errors import DomainError
 from pknd.library.versions.successors import replaced_by
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import ingest
@@ -21,6 +24,9 @@ from pknd.storage.store.records.versions import set_near
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, wiki
+from tests.support.wiki import page as team_page
 
 
 @pytest.mark.slow
@@ -245,3 +251,35 @@ def test_a_reader_who_sees_few_authors_has_one_current_version(
         )
         ingest(db, newest, now=NOW)
     assert [one.record.id for one in versions(db, page.id) if one.head] == [newest.id]
+
+
+@pytest.mark.slow
+async def test_a_writer_cuts_a_teams_page_for_that_team_alone(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        door = await team_page(anna, "# Door\n\nThe door is red.\n")
+        circles, editing = bruno.daemon.social.circles, bruno.daemon.library.editing
+        await circles.new("board", CircleRequest())
+        await settle()
+
+        def cut(audience):
+            return editing.cut(door, CutRequest(text="The door is red.", audience=audience))
+
+        assert (await cut(None)).audience == "private"
+        cutting = await cut(CIRCLE)
+        await settle()
+        assert (await seen(anna.daemon, cutting.id)).audience == CIRCLE and not cutting.warnings
+        for audience, readers in (("board", "board"), ("public", "everybody"), ("trusted", "trusted people")):
+            with pytest.raises(DomainError, match=f"a copy for {readers} would") as refusal:
+                await cut(audience)
+            assert refusal.value.hint == f"a private copy is possible, or one for {CIRCLE}"
+
+        await anna.daemon.social.roles.set_role(CIRCLE, RoleRequest("Bruno", "reader"))
+        await settle()
+        await refused(cut(CIRCLE), ErrorCode.NOT_YOURS)
+
+        # A former team is told from a present one of the same name, and not by its id.
+        await circles.leave(CIRCLE)
+        await circles.new(CIRCLE, CircleRequest())
+        await settle()
+        assert (await seen(bruno.daemon, door)).audience == f"Anna/{CIRCLE}"
+        await refused(cut(CIRCLE), ErrorCode.CONFLICT)
