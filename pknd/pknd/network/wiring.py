@@ -44,7 +44,7 @@ from pknd.network.peers.conduct import Conduct
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.lookout import Lookout
-from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
+from pknd.network.peers.mdns import LocalDiscovery, discovery_addresses
 from pknd.network.peers.network_watch import POLL_SECONDS, NetworkWatch
 from pknd.network.peers.redating import Redating
 from pknd.network.peers.service import PeerDirectory
@@ -305,7 +305,7 @@ class NetworkWing:
         watch = NetworkWatch(
             wall=lambda: self._env.now() / 1000,
             monotonic=self._env.monotonic,
-            addresses=interface_addresses,
+            addresses=discovery_addresses,
             changed=self._moved,
             events=system.address_events,
         )

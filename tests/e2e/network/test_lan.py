@@ -118,6 +118,29 @@ def test_hosts_with_ipv6_alone_find_each_other(tmp_path: Path) -> None:
             wait_for("the long text", lambda: bruno.run("get", note).stdout.count("wing") == 9000)
 
 
+def test_a_host_with_both_families_meets_one_with_ipv6_alone(tmp_path: Path) -> None:
+    with local_network() as lan:
+        bridge = lan.bridge()
+        anna = HostNode("Anna", tmp_path, lan.host(bridge, "10.73.10.1"))
+        bruno = HostNode("Bruno", tmp_path, lan.host(bridge, "fd73::2"))
+        with running(anna, bruno):
+            # A router often gives IPv6 some seconds after IPv4.
+            anna.host.add_address("fd73::1/64")
+            wait_for("Anna and Bruno to meet", lambda: anna.online() == bruno.online() == 1)
+
+
+def test_hosts_meet_over_a_direct_cable_beside_an_idle_bridge(tmp_path: Path) -> None:
+    with local_network() as lan:
+        cable = lan.bridge()
+        anna = HostNode("Anna", tmp_path, lan.host(cable, "169.254.3.1"))
+        bruno = HostNode("Bruno", tmp_path, lan.host(cable, "169.254.3.2"))
+        for node in (anna, bruno):
+            ip("-n", node.host.name, "link", "add", "docker0", "up", "type", "bridge")
+            ip("-n", node.host.name, "address", "add", "172.17.0.1/16", "dev", "docker0")
+        with running(anna, bruno):
+            wait_for("Anna and Bruno to meet", lambda: anna.online() == bruno.online() == 1)
+
+
 def test_a_hidden_host_finds_a_friend_and_no_stranger_finds_it(tmp_path: Path) -> None:
     with local_network() as lan:
         home, cafe = lan.bridge(), lan.bridge()
