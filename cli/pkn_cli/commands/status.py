@@ -113,6 +113,13 @@ def _removed() -> str:
 
 def _starts(app: App) -> str:
     if unit := system_unit_of(app.home):
+        # Only on a server, since subprocess would slow each status down.
+        from pkn_cli.service.ownership import take_over_command, unit_state
+        from pkn_client.process import daemon_process
+
+        state = unit_state(unit)
+        if state is not None and state.pid != daemon_process(app.home):
+            return f"with the system, but systemd does not watch this run: {take_over_command(unit)}"
         return f"with the system, by {unit}"
     if installed(app.home) is not None:
         return "when you log in"

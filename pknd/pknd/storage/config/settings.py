@@ -487,7 +487,7 @@ SETTINGS: dict[str, SettingRule] = {
         "system, off, or the address of an HTTP proxy",
         'proxy = "http://proxy.example:3128"',
         "Proxy for peers, mailboxes, feeds, bookmarks and models. "
-        "With system, the daemon uses http_proxy and https_proxy "
+        "With system, the daemon uses http_proxy, https_proxy and all_proxy, "
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
     ),
     "intranet": SettingRule(
