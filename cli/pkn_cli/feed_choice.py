@@ -1,13 +1,14 @@
-"""Options that choose items for an Atom feed, for `pkn export feed` and `pkn feed serve`."""
+"""Options that choose items for a feed, for `pkn export feed` and `pkn feed serve`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 import click
 
 from pkn_cli import options
-from pkn_protocol.control.feeds import DEFAULT_ITEMS, MOST_ITEMS, FeedChoice
+from pkn_protocol.control.feeds import DEFAULT_ITEMS, MOST_ITEMS, FeedChoice, Podcast
 from pkn_protocol.control.kinds import Kind
 
 
@@ -24,6 +25,19 @@ def choice_options(function: Callable[..., None]) -> Callable[..., None]:
                 default="public",
                 help=f"Include what these readers may see (default: public items alone). {options.AUDIENCES}",
             ),
+            click.option(
+                "--podcast", is_flag=True, help="Only recordings and films, as RSS 2.0 for players."
+            ),
+            click.option(
+                "--title", default="", metavar="T", help="The podcast's title (default: your name)."
+            ),
+            click.option("--description", default="", metavar="TEXT", help="What the podcast is about."),
+            click.option("--cover", default="", metavar="URL", help="Web address of the podcast's picture."),
+            click.option(
+                "--category", default="", metavar="NAME", help="Apple's category, such as Arts/Food."
+            ),
+            click.option("--lang", default="", metavar="TAG", help="The podcast's language, such as de."),
+            click.option("--explicit", is_flag=True, help="Mark the podcast as for adults."),
         )
     ):
         function = option(function)
@@ -39,7 +53,13 @@ def choice_of(
     query: str | None,
     everybody: bool,
     audience: str,
+    podcast: bool,
+    **facts: Any,
 ) -> FeedChoice:
+    given = [name for name, value in facts.items() if value]
+    if given and not podcast:
+        raise click.UsageError(f"--{given[0]} describes a podcast: add --podcast")
+    show = Podcast(**facts) if podcast else None
     return FeedChoice(
-        tags, author, None if kind is None else Kind(kind), since, query, audience, everybody, limit
+        tags, author, None if kind is None else Kind(kind), since, query, audience, everybody, limit, show
     )

@@ -171,16 +171,20 @@ def export_bundle(
     examples=[
         "pkn export feed feed.xml",
         "pkn export feed physics.xml --tag physics --base https://example.org/",
+        "pkn export feed show.xml --podcast --title 'Sea birds' --base https://example.org/",
     ],
 )
 @click.argument("file", type=click.Path())
 @choice_options
 @click.option("--base", default="", metavar="URL", help="Address of the folder where the feed will lie.")
 def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
-    """Export items as an Atom feed, for a site of your own.
+    """Export items as an Atom feed or a podcast, for a site of your own.
 
     Without options it has your newest public items, with their whole texts. Pictures, recordings and films
-    lie in a folder beside FILE: put both on your site. Podcast players need --base.
+    lie in a folder beside FILE: put both on your site.
+
+    --podcast writes your recordings as RSS 2.0, which Apple's player needs, and requires --base. Apple's
+    directory also wants --description, --cover and --category.
 
     pkn feed serve gives a program on this machine a feed that is always up to date.
     """

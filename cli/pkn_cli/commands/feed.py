@@ -296,7 +296,7 @@ def serve(app: App, listing: bool, stop: int | None, **chosen: Any) -> None:
 
     A reader of feeds or a podcast player follows the address. It works whenever your daemon runs, on this
     machine alone. It holds a secret: other programs and users of the machine who know the address can read
-    the feed.
+    the feed. It is Atom, or with --podcast RSS 2.0, which Apple's player needs.
     """
     if listing:
         _list_served(app)
@@ -326,6 +326,7 @@ def _described(choice: FeedChoice) -> str:
         *([f"--kind {choice.kind}"] if choice.kind else []),
         *([f"--query '{choice.query}'"] if choice.query else []),
         *(["--all"] if choice.everybody else []),
+        *(["--podcast"] if choice.podcast else []),
         *([f"--to {choice.audience}"] if choice.audience != "public" else []),
     ]
     return " ".join(given) or "your public items"
@@ -352,4 +353,4 @@ def get(app: App, item: str, number: int, transcript: bool) -> None:
     for warning in done.warnings:
         app.note(harmless(warning))
     act, command = ("read", "show") if transcript else ("play", "open")
-    app.note(f"to {act} it: {typed(f'{command} {item_ref(done.item)}')}")
+    app.note(f"to {act} it: {typed('{} {}', command, item_ref(done.item))}")

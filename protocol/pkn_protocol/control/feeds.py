@@ -167,10 +167,24 @@ MOST_ITEMS = 1_000
 
 
 @dataclass(frozen=True, slots=True)
+class Podcast:
+    """The facts of a show. `cover` is the web address of its picture. `category` is one of Apple's, with a
+    slash before a subcategory. Without `lang`, it has the language of most episodes."""
+
+    title: str = ""
+    description: str = ""
+    cover: str = ""
+    category: str = ""
+    lang: str = ""
+    explicit: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class FeedChoice:
     """Items for an Atom feed, the newest first: the user's own public ones. `author` chooses those of another
     person, `everybody` those of all people. `query` has words, or the name of a saved question. `audience`:
-    items that these people may read as well, `trusted` or `private`."""
+    items that these people may read as well, `trusted` or `private`. With `podcast` the feed is RSS 2.0, and
+    has only recordings and films."""
 
     tags: tuple[str, ...] = ()
     author: str | None = None
@@ -180,6 +194,7 @@ class FeedChoice:
     audience: str = "public"
     everybody: bool = False
     limit: int = DEFAULT_ITEMS
+    podcast: Podcast | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,7 +248,7 @@ FEEDS_AS_OPML = Route("GET /v1/feeds/opml", NOTHING, FeedList, "List followed fe
 REFRESH_FEEDS = Work("POST /v1/feeds/refresh", RefreshFeedsRequest, RefreshedFeeds, "Look for new entries")
 DOWNLOAD = Work("POST /v1/feeds/download", DownloadRequest, Download, "Download an enclosure")
 REMOVE_FEED = Route("DELETE /v1/feeds/{feed}", FeedRemoval, RemovedFeed, "Unfollow", parameters=FeedRemoval)
-EXPORT_FEED = Work("POST /v1/export/feed", ExportFeedRequest, ExportedFeed, "Write an Atom file")
+EXPORT_FEED = Work("POST /v1/export/feed", ExportFeedRequest, ExportedFeed, "Write a feed to a file")
 SERVED_FEEDS = Route("GET /v1/served-feeds", NOTHING, ServedFeeds, "List served feeds")
 SERVE_FEED = Route("POST /v1/served-feeds", FeedChoice, ServedFeed, "Serve items as a feed", status=201)
 STOP_FEED = Route("DELETE /v1/served-feeds/{number}", NOTHING, ServedFeed, "Stop serving a feed", strict=True)

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from pkn_protocol.control.codec import BadShape, Json, from_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.feeds import MOST_ITEMS, AddFeedRequest, ExportFeedRequest, FeedChoice
+from pkn_protocol.control.feeds import MOST_ITEMS, AddFeedRequest, ExportFeedRequest, FeedChoice, Podcast
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.news import SeenRequest
 from pkn_protocol.control.pages import CutRequest
@@ -30,6 +30,9 @@ _NUMBER_BITS = 63
 
 _FEWER_WORDS = "a question has at most 8,192 characters: use fewer words"
 _AS_FILE = "save a long text as a file and publish its path"
+_WEB_SCHEMES = ("http://", "https://")
+_MAX_DESCRIPTION_BYTES = 4000
+"""Apple's limit for a podcast."""
 
 
 async def read_arguments(route: Route[Any, Any], request: web.Request, *switches: str) -> list[Any]:
@@ -181,8 +184,24 @@ def _check(body: Any) -> None:
             _refuse("give either an address or a path")
         case FeedChoice() if not 1 <= body.limit <= MOST_ITEMS:
             _refuse(f"a feed has 1 to {MOST_ITEMS:,} items", "change the limit")
+        case FeedChoice(podcast=Podcast() as podcast):
+            _check_podcast(podcast)
         case ExportFeedRequest():
             _check(body.choice)
+            if body.choice.podcast and not body.base.startswith(_WEB_SCHEMES):
+                _refuse(
+                    "a podcast needs the web address of its folder, since players take no relative ones",
+                    "give a base such as https://example.org/show/",
+                )
+
+
+def _check_podcast(podcast: Podcast) -> None:
+    if podcast.cover and not podcast.cover.startswith(_WEB_SCHEMES):
+        _refuse(
+            f'the cover "{podcast.cover}" is not a web address', "put it on your site, and give its address"
+        )
+    if len(podcast.description.encode("utf-8", "replace")) > _MAX_DESCRIPTION_BYTES:
+        _refuse(f"a podcast's description may have {_MAX_DESCRIPTION_BYTES:,} bytes", "shorten it")
 
 
 def _refuse(message: str, hint: str = "") -> NoReturn:

@@ -21,6 +21,7 @@ class AtomMedia:
     url: str
     media_type: str
     size: int
+    duration_ms: int | None = None
 
 
 @value_class

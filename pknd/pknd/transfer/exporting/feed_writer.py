@@ -1,4 +1,4 @@
-"""Items as an Atom feed with their whole texts, for files and for readers of feeds on this machine."""
+"""Items as an Atom feed with their whole texts, or as a podcast, for files and programs on this machine."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import replace
 from hashlib import blake2b
 from urllib.parse import urlencode
 
-from pkn_protocol.control.feeds import FeedChoice
+from pkn_protocol.control.feeds import MOST_ITEMS, FeedChoice
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.people import Trust
@@ -30,9 +30,11 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.states import state_of
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
+from pknd.transfer.exporting.rss import rss_text
 
 _FETCH_SECONDS = 10.0
 _SHOWN_IN_TEXTS = ("image/", "audio/", "video/")
+_EPISODES = ("audio/", "video/", "application/ogg")
 
 Address = Callable[[ItemDetail], str]
 """Address of an item's content."""
@@ -41,6 +43,10 @@ Address = Callable[[ItemDetail], str]
 def may_have(choice: FeedChoice, audience: str) -> bool:
     """Tell whether an item for some people may be in a feed."""
     return not widens(audience, choice.audience)
+
+
+def _fits(choice: FeedChoice, item: ItemSummary) -> bool:
+    return choice.podcast is None or (item.media_type or "").startswith(_EPISODES)
 
 
 @value_class
@@ -76,7 +82,7 @@ class FeedWriter:
         """
         found = await (self._listed(choice) if choice.query is None else self._asked(choice, choice.query))
         choice = self.labelled(choice)
-        usable = [one for one in found if may_have(choice, one.audience)]
+        usable = [one for one in found if may_have(choice, one.audience) and _fits(choice, one)]
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         items = tuple(usable[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])
@@ -91,7 +97,7 @@ class FeedWriter:
         view = self._people.view
         return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
-    async def atom(self, chosen: Chosen, address: Address, *, url: str | None = None) -> tuple[bytes, int]:
+    async def write(self, chosen: Chosen, address: Address, *, url: str | None = None) -> tuple[bytes, int]:
         """Write a feed, and count its entries. `address`: where contents lie; `url`: where the feed does."""
         renderer = Renderer()
         try:
@@ -111,25 +117,32 @@ class FeedWriter:
             entries=entries,
             url=url,
         )
-        return await asyncio.to_thread(atom_text, feed, now=self._env.now()), len(entries)
+        if choice.podcast is None:
+            return await asyncio.to_thread(atom_text, feed, now=self._env.now()), len(entries)
+        return await asyncio.to_thread(rss_text, feed, choice.podcast, now=self._env.now()), len(entries)
 
     async def _listed(self, choice: FeedChoice) -> list[ItemSummary]:
         # One list for each audience: a thousand private notes must not hide the public ones.
         wanted = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
         found: list[ItemSummary] = []
         for audience in wanted:
-            batch = await self.items.listed(
-                ListFilter(
-                    choice.tags,
-                    choice.author,
-                    choice.kind,
-                    choice.since,
-                    audience,
-                    mine=choice.author is None and not choice.everybody,
-                    limit=choice.limit,
-                )
+            page = ListFilter(
+                choice.tags,
+                choice.author,
+                choice.kind or (Kind.FILE if choice.podcast else None),
+                choice.since,
+                audience,
+                mine=choice.author is None and not choice.everybody,
+                limit=MOST_ITEMS if choice.podcast else choice.limit,
             )
-            found += batch.items
+            # Newer pictures and documents must not hide a podcast's episodes.
+            enough = len(found) + choice.limit
+            while len(found) < enough:
+                batch = await self.items.listed(page)
+                found += [item for item in batch.items if _fits(choice, item)]
+                if batch.cursor is None:
+                    break
+                page = replace(page, cursor=batch.cursor)
         return found
 
     async def _asked(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
@@ -187,7 +200,9 @@ class FeedWriter:
             html=await self._html(item, choice, renderer, address),
             lang=item.lang,
             tags=item.tags,
-            media=[AtomMedia(address(item), item.media_type or "", item.size)] if is_medium else (),
+            media=[AtomMedia(address(item), item.media_type or "", item.size, item.duration_ms)]
+            if is_medium
+            else (),
         )
 
     async def _html(self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, address: Address) -> str:

@@ -30,8 +30,9 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
 from pknd.storage.store.sources.web_pages import web_page_text
 
-_ENTRY_ID = re.compile(rb"<entry\b[^>]*>\s*<id>(?:pkn:)?([^<]*)</id>")
-_FEED_MARK = b"<id>did:key:"
+_ENTRY_ID = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
+_FEED_MARK = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
+"""By these an Atom feed and a podcast are known as pkn's."""
 _HEAD_BYTES = 4096
 
 
@@ -154,7 +155,7 @@ def feed_holds_more(db: sqlite3.Connection, path: Path) -> bool:
         return False
     with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)
-        if _FEED_MARK not in head:
+        if not _FEED_MARK.search(head):
             return bool(head)
         entries = _ENTRY_ID.findall(head + file.read())
     try:

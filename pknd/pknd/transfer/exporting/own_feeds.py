@@ -73,7 +73,7 @@ class FeedExport:
 
         chosen = await self._writer.choose(request.choice)
         url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
-        text, entries = await self._writer.atom(chosen, address, url=url)
+        text, entries = await self._writer.write(chosen, address, url=url)
         missing = []
         try:
             for number, (name, item) in enumerate(media.items()):
@@ -158,23 +158,26 @@ class OwnFeeds:
         await self._env.store.write(lambda db: stop_serving(db, number))
         return found
 
-    async def read(self, secret: str, known: str | None) -> tuple[str, bytes | None]:
-        """Return the mark of a served feed, and its text unless the reader knows that mark.
+    async def read(self, secret: str, known: str | None) -> tuple[str, bytes | None, str]:
+        """Return the mark of a served feed, its text unless the reader knows that mark, and its type.
 
         Raises:
             DomainError: no feed has this secret.
         """
         choice, site = await self._choice(secret), await self._site()
         chosen = await self._writer.choose(choice)
+        media_type = "application/rss+xml" if choice.podcast else "application/atom+xml"
         if chosen.mark == known:
-            return chosen.mark, None
+            return chosen.mark, None, media_type
 
         def address(item: ItemDetail) -> str:
-            return f"{site}{_path(secret)}/{item.id}/{quote(item.name or 'content', safe='')}"
+            # Apple's player wants a plain name with a suffix.
+            name = _name(item) if choice.podcast else item.name or "content"
+            return f"{site}{_path(secret)}/{item.id}/{quote(name, safe='')}"
 
         url = f"{site}{_path(secret)}/feed.xml"
-        text, _ = await self._writer.atom(chosen, address, url=url)
-        return chosen.mark, text
+        text, _ = await self._writer.write(chosen, address, url=url)
+        return chosen.mark, text, media_type
 
     async def content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent:
         """Read the content of an item that a served feed may have.

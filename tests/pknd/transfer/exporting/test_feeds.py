@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import wave
+from email.utils import parsedate_to_datetime
+from functools import partial
 from pathlib import Path
+from urllib.request import urlopen
 
 import aiohttp
 import pytest
+from lxml import etree
 
 from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest, FeedChoice
 from pkn_protocol.control.items import PublishRequest
@@ -16,7 +21,9 @@ from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, atom_text
 from tests.support.feeds import BASE, read
+from tests.support.harness import running
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
 from tests.support.photos import photo
 
 PUBLIC = FeedChoice()
@@ -151,3 +158,44 @@ async def test_a_feed_names_its_own_address(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as daemon:
         await exported(daemon, tmp_path / "my feed.xml")
     assert f'<link rel="self" href="{BASE}my%20feed.xml"' in (tmp_path / "my feed.xml").read_text()
+
+
+@pytest.mark.slow
+def test_a_podcast_is_rss_with_what_apple_requires(tmp_path: Path) -> None:
+    write_notes(tmp_path / "notes")
+    sound = (tmp_path / "notes/wind.wav").rename(tmp_path / "Böen & Wind.wav")
+    ann, file = InsideNode("Ann", tmp_path), tmp_path / "show.xml"
+    facts = ("--title", "Wind & weather", "--description", "Gusts", "--cover", f"{BASE}cover.png")
+    options = ("--podcast", "--limit", "1", "--category", "Science/Nature", "--lang", "de-AT", *facts)
+    with running(ann):
+        ann.pkn("publish", str(sound), "--to", "public")
+        ann.publish("# A newer note", "--to", "public")
+        assert "web address" in ann.run("export", "feed", str(file), "--podcast").stderr
+        assert "add --podcast" in ann.run("feed", "serve", "--explicit").stderr
+        for _ in range(2):
+            done = ann.pkn("export", "feed", str(file), "--base", BASE, *options)
+            assert (done["entries"], done.get("earlier")) == (1, None)
+        with urlopen(ann.pkn("feed", "serve", *options)["address"]) as answer:
+            assert answer.headers.get_content_type() == "application/rss+xml"
+            served = etree.fromstring(answer.read())
+        address = served.find("channel/item/enclosure").get("url")
+        assert re.search(r"/\w+\.wav$", address, re.ASCII)
+        with urlopen(address) as answer:
+            assert answer.read() == sound.read_bytes()
+
+    exported = etree.parse(file).getroot()
+    for root in (exported, served):
+        found = partial(root.xpath, namespaces={"i": "http://www.itunes.com/dtds/podcast-1.0.dtd"})
+        assert found("/rss/@version") == ["2.0"]
+        texts = [
+            found(f"string(channel/{tag})") for tag in ("title", "description", "language", "i:explicit")
+        ]
+        assert texts == ["Wind & weather", "Gusts", "de-at", "false"]
+        assert found("channel/i:image/@href") == [f"{BASE}cover.png"]
+        assert found("channel//i:category/@text") == ["Science", "Nature"]
+        assert found("//item/enclosure/@length") == [str(sound.stat().st_size)]
+        assert found("//item/i:duration/text()") == ["1"]
+        assert parsedate_to_datetime(found("string(//item/pubDate)")).tzinfo
+    assert exported.findtext("channel/item/guid") == served.findtext("channel/item/guid")
+    address = exported.find("channel/item/enclosure").get("url")
+    assert (tmp_path / address.removeprefix(BASE)).read_bytes() == sound.read_bytes()

@@ -22,13 +22,13 @@ def routes() -> list[web.RouteDef]:
 async def _feed(request: web.Request) -> web.StreamResponse:
     known = request.headers.get("If-None-Match", "").strip('W/"')
     try:
-        mark, text = await request.app[FACE].transfer.own_feeds.read(_secret(request), known)
+        mark, text, media_type = await request.app[FACE].transfer.own_feeds.read(_secret(request), known)
     except DomainError as error:
         raise web.HTTPNotFound from error
     headers = {"ETag": f'"{mark}"', "Cache-Control": "private, no-cache"}
     if text is None:
         return web.Response(status=304, headers=headers)
-    return web.Response(body=text, content_type="application/atom+xml", charset="utf-8", headers=headers)
+    return web.Response(body=text, content_type=media_type, charset="utf-8", headers=headers)
 
 
 async def _content(request: web.Request) -> web.StreamResponse:
