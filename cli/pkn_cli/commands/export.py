@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -13,9 +12,11 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import path_for_daemon, writable_by_daemon
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.feed_choice import choice_of, choice_options
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
@@ -142,7 +143,7 @@ def export_bundle(
     machines of theirs that yours knows of. So import a bundle of theirs first, and trust them.
     """
     request = BundleRequest(
-        os.path.abspath(path),  # noqa: PTH100 - links are the daemon's to judge
+        writable_by_daemon(path),
         to=to,
         everybody=everybody,
         author=author,
@@ -188,7 +189,7 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
 
     pkn feed serve gives a program on this machine a feed that is always up to date.
     """
-    path = os.path.abspath(file)  # noqa: PTH100 - links are the daemon's to judge
+    path = writable_by_daemon(file)
     base = f"{base.rstrip('/')}/" if base else ""
     request = ExportFeedRequest(path, choice_of(**chosen), base)
     reply = run_work(app, EXPORT_FEED, request, "exporting")
@@ -254,7 +255,7 @@ def _export_folder(
     Raises:
         AlreadyTold: some files were not written.
     """
-    path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
+    path = path_for_daemon(folder, otherwise="name a folder")
     request = shape(path, everybody, author, tags, None if kind is None else Kind(kind), since)
     reply = run_work(app, route, request, "exporting")
     summary = read(ExportSummary, reply)

@@ -11,10 +11,12 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App, typed
+from pkn_cli.context import App
+from pkn_cli.descriptors import is_descriptor, readable_by_daemon
 from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.numbers import remember_items
+from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import age_of, title_of
@@ -99,7 +101,7 @@ def add(app: App, sources: tuple[str, ...], tags: tuple[str, ...], every: int | 
 
 def _add(app: App, source: str, tags: tuple[str, ...], every: int | None) -> object:
     if _is_file(source):
-        request = AddFeedRequest(path=os.path.abspath(source), tags=tags, every=every)  # noqa: PTH100
+        request = AddFeedRequest(path=readable_by_daemon(source), tags=tags, every=every)
     else:
         request = AddFeedRequest(address=source, tags=tags, every=every)
     reply = app.client.json(ADD_FEED, request)
@@ -127,7 +129,7 @@ def print_added(app: App, added: AddedFeeds, *, is_list: bool) -> None:
 def _is_file(source: str) -> bool:
     if "://" in source:
         return False
-    if os.path.isfile(source):  # noqa: PTH113
+    if is_descriptor(source) or os.path.isfile(source):  # noqa: PTH113
         return True
     if source.endswith(_LIST_ENDINGS) and "/" not in source:
         raise no_file(source)
