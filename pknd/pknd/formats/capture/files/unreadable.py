@@ -48,8 +48,12 @@ def check_downloaded(path: Path | str) -> None:
 
 def is_foreign(error: OSError) -> bool:
     """Tell whether a read was denied because the file belongs to another account, such as a server's."""
+    user = system.user_id()
+    if isinstance(user, str):
+        # Windows gives the same error for a locked file, and names other owners on sticks and shared drives.
+        return False
     try:
-        return error.errno == errno.EACCES and not system.is_own(Path(error.filename))
+        return error.errno == errno.EACCES and os.lstat(error.filename).st_uid != user
     except OSError:
         return False
 
