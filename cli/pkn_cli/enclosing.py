@@ -41,9 +41,12 @@ def answer_with_note(
         edited = PreviewRequest(text=text_from_editor(preview.text, may_stay=True))
         preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited)
         left_out += preview.left_out
-    lines = [] if yes else [*(f"  | {line}" for line in preview.text.expandtabs(4).split("\n")), ""]
-    lines += (file.fate_in_words for file in preview.pictures)
-    for line in (*lines, *left_out):
+    if not yes:
+        for line in preview.text.expandtabs(4).split("\n"):
+            click.echo(f"  | {harmless(line, prose=True)}", err=True)
+        click.echo(err=True)
+    fates = [file.fate_in_words for file in preview.pictures]
+    for line in (*fates, *left_out):
         click.echo(harmless(line), err=True)
     if for_readers is None and preview.choices and not yes and can_ask():
         for_readers = _choose_readers(preview)

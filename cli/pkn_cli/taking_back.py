@@ -67,7 +67,8 @@ def hit_lines(summary: RetractSummary) -> Iterator[str]:
 
 
 def _hit_line(hit: WordHit) -> str:
-    return "    " + harmless(f"{hit.place}: {hit.before}{hit.words}{hit.after}")
+    passage = harmless(f"{hit.before}{hit.words}{hit.after}", prose=True)
+    return f"    {harmless(hit.place)}: {passage}"
 
 
 def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import unicodedata
+from dataclasses import replace
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_cli.output.amounts import age, moment, size, span
+from pkn_cli.output.detail import detail_lines
 from pkn_cli.output.foreign import REPLACEMENT, harmless
 from pkn_cli.output.hits import marked_lines
 from pkn_cli.output.references import author_name, item_ref, key_ref, person_ref
 from pkn_cli.output.terminal import clip, display_width
+from pkn_cli.output.wrapping import wrap
+from pkn_protocol.control.items import TimedParagraph
 from pkn_protocol.control.query import Mark
-from tests.cli.shapes import ADA, ITEM
+from tests.cli.shapes import ADA, DETAIL, ITEM
 
 
 @pytest.mark.parametrize(
@@ -131,3 +135,14 @@ def test_only_prose_keeps_marks_of_direction_and_nothing_keeps_more() -> None:
     assert harmless(controls, prose=True) == REPLACEMENT * len(controls)
     assert harmless(_tags("hide"), prose=True) == "\U0001f3f4" + REPLACEMENT * 5
     assert harmless(_tags("gbsct") + "\U000e0061", prose=True) == _tags("gbsct") + REPLACEMENT
+
+
+def test_spoken_words_keep_marks_of_direction_and_their_speaker_does_not() -> None:
+    recording = replace(DETAIL, spoken=(TimedParagraph(0, "words\u200f", "Ann\u200f"),))
+    assert any(line.endswith(f"Ann{REPLACEMENT}: words\u200f") for line in detail_lines(recording))
+
+
+@pytest.mark.parametrize("part", ["`pkn up` ", "`pkn \\"])
+def test_a_long_line_full_of_commands_does_not_stall_the_wrapping(part: str) -> None:
+    text = part * 50_000
+    assert "".join(wrap(text, 80)).replace(" ", "") == text.replace(" ", "")

@@ -7,6 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.output.advised import shell_command
 
 
 @command(
@@ -31,9 +32,10 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] != "mcp":
             raise
+        installing = shell_command("uv run start.py --assistants")
         raise Failure(
             "not-installed",
             "the package mcp is not installed",
-            "in the folder that you installed pkn from, run: uv run start.py --assistants",
+            f"in the folder that you installed pkn from, run: {installing}",
         ) from None
     serve(app.client, Allowed(private=private, people=ask_people, write=write), app.home)

@@ -56,7 +56,7 @@ def install(app: App) -> None:
         start_daemon(app, [])
     _show(app, manager)
     if manager.file.suffix == ".service":
-        app.note("to run it also while you are logged out: loginctl enable-linger")
+        app.note(f"to run it also while you are logged out: {shell_command('loginctl enable-linger')}")
     elif manager.file.suffix == ".plist":
         app.note(f"macOS may deny a service the local network and your folders; {typed('doctor')} tells")
 

@@ -44,10 +44,11 @@ def stopped(home: Path, failure: NotRunning) -> Finding:
 def disk(home: Path) -> Finding:
     """Check the place of the home, and the free space there."""
     if is_in_app_package(home):
+        installing = shell_command("uv run start.py")
         return Finding(
             "disk",
             f"Windows deletes {home} when the Microsoft Store's Python is uninstalled",
-            r"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: uv run start.py",
+            rf"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: {installing}",
         )
     if warning := network_drive_warning(home):
         return Finding("network-drive", warning, MOVE_HOME)

@@ -172,8 +172,8 @@ def _spoken_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
     """Lay out the words of a recording, each paragraph after its time and speaker."""
     for paragraph in paragraphs:
         time = f"[{clock(paragraph.seconds)}]"
-        speaker = f"{paragraph.speaker}: " if paragraph.speaker else ""
-        first, *others = _wrapped(f"{time} {harmless(speaker + paragraph.text)}")
+        speaker = f"{harmless(paragraph.speaker)}: " if paragraph.speaker else ""
+        first, *others = _wrapped(f"{time} {speaker}{harmless(paragraph.text, prose=True)}")
         yield from ("", dim(time) + first.removeprefix(time), *others)
 
 
@@ -342,7 +342,8 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     if (quote := comment.quote) is not None:
         said = f"on “{quote.exact}”"
         said += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(quote.state or "", "")
-        for line in wrap(harmless(" ".join(said.split())), room - indent if room else display_width(said)):
+        passage = harmless(" ".join(said.split()), prose=True)
+        for line in wrap(passage, room - indent if room else display_width(passage)):
             yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion
     for line in (

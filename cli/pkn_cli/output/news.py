@@ -55,7 +55,7 @@ def print_news(line: NewsLine, number: str = "") -> None:
         number,
     )
     if is_below:
-        click.echo(f"{' ' * len(number)}  {harmless(said)}")
+        click.echo(f"{' ' * len(number)}  {harmless(said, prose=True)}")
     for hint in passing_lines(line.passing, ref_of(line.item)):
         click.echo(dim(f"{' ' * len(number)}  {hint}"))
     if line.event and (more := line.event_words[1]):

@@ -6,7 +6,7 @@ A command that a message advises is never broken, so that it can be pasted.
 from __future__ import annotations
 
 import re
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import TextIO
 
 from pkn_cli.output.advised import commands_in
@@ -59,17 +59,10 @@ def width_of(text: str) -> int:
 
 def _pieces(text: str) -> list[str]:
     """Split text where a line may end."""
-    pieces: list[str] = []
-    commands = list(commands_in(text))
-    start = 0
-    for piece in _words(text):
-        is_within_command = any(first < start < end for first, end in commands)
-        if is_within_command:
-            pieces[-1] += piece
-        else:
-            pieces.append(piece)
-        start += len(piece)
-    return pieces
+    within_commands = {place for first, end in commands_in(text) for place in range(first + 1, end)}
+    borders = accumulate(map(len, _words(text)), initial=0)
+    breaks = [place for place in borders if place not in within_commands]
+    return [text[begin:end] for begin, end in pairwise(breaks)]
 
 
 def _words(text: str) -> list[str]:
