@@ -20,10 +20,10 @@ def flags_among(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
     flags: dict[int, str] = {}
     command: click.Command = root
     has_words = False
-    is_value = False
+    values_to_come = 0
     for place, word in enumerate(arguments):
-        if is_value:
-            is_value = False
+        if values_to_come:
+            values_to_come -= 1
         elif word == "--":
             break
         elif word in _FLAGS:
@@ -32,7 +32,7 @@ def flags_among(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
             if word != "-h" or is_alone or not takes_hyphens:
                 flags[place] = word
         elif word.startswith("-"):
-            is_value = _takes_value(_acting(command), word)
+            values_to_come = _values_after(_acting(command), word)
             has_words = True
         elif below := _subcommand(command, word):
             command = below
@@ -51,6 +51,10 @@ def _acting(command: click.Command) -> click.Command:
     return _subcommand(command, getattr(command, "default", "")) or command
 
 
-def _takes_value(command: click.Command, name: str) -> bool:
-    options = (parameter for parameter in command.params if isinstance(parameter, click.Option))
-    return any(name in option.opts and not (option.is_flag or option.count) for option in options)
+def _values_after(command: click.Command, word: str) -> int:
+    """Count the following words that are values of the option in `word`, which may hold the first itself."""
+    name, equals, _ = word.partition("=")
+    for option in command.params:
+        if isinstance(option, click.Option) and name in option.opts and not (option.is_flag or option.count):
+            return option.nargs - 1 if equals else option.nargs
+    return 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import subprocess
 from collections.abc import Sequence
@@ -22,7 +23,7 @@ def run_prompt(people: Sequence[Person]) -> None:
 
     while True:
         try:
-            words = shlex.split(input("demo> "))
+            words = words_of(input("demo> "))
         except EOFError:
             click.echo()
             return
@@ -33,6 +34,15 @@ def run_prompt(people: Sequence[Person]) -> None:
             return
         if words:
             _run_line(people, words)
+
+
+def words_of(line: str, *, separator: str = os.sep) -> list[str]:
+    """Split a line as a shell does. A backslash escapes nothing where it is the `separator` of folders."""
+    splitter = shlex.shlex(line, posix=True)
+    splitter.whitespace_split = True
+    splitter.commenters = ""
+    splitter.escape = splitter.escape.replace(separator, "")
+    return list(splitter)
 
 
 def _run_line(people: Sequence[Person], words: list[str]) -> None:
