@@ -160,7 +160,7 @@ class Posix(System):
         """Quote so that sh, bash, zsh and fish all read the same word."""
         import shlex
 
-        if not text.isprintable():
+        if not all(map(_is_pasted_back, text)):
             # A terminal would not hand such characters back, or would obey them.
             return f"\"$(printf '{''.join(map(_for_printf, text))}')\""
         if "\\" in text:
@@ -214,7 +214,13 @@ class Posix(System):
         return show
 
 
+def _is_pasted_back(character: str) -> bool:
+    """Beyond Python's printable ones, names have other spaces, joiners and newer emoji."""
+    is_emoji = "\U0001f000" <= character <= "\U0001faff"
+    return character.isprintable() or is_emoji or character in "\xa0\u202f\u3000\u200c\u200d"
+
+
 def _for_printf(character: str) -> str:
-    if character.isprintable() and character not in "%\\'\"!-":
+    if _is_pasted_back(character) and character not in "%\\'\"!-":
         return character
     return "".join(f"\\{byte:03o}" for byte in os.fsencode(character))

@@ -185,6 +185,7 @@ def lines_that_add_to_a_command(tree: ast.Module) -> Iterator[int]:
         ("share {} --to {} --onward", ["a", "-c"], "share a --to -c --onward"),
         ("edit {}@N", ["a b"], "edit 'a b@N'"),
         ("publish {}", ["-"], "publish -"),
+        ("import {}", ["a\u200cb\u3000c"], "import 'a\u200cb\u3000c'"),
     ],
 )
 def test_a_command_is_written_plainly(pattern, values, line):

@@ -75,6 +75,10 @@ def up(
             "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
     options = _options(name, listen, no_mdns)
+    is_plain_start = name is None and invitation is None and not (recover or new_key)
+    if web and app.json and is_plain_start and is_new(app.home):
+        # No browser is opened, which would start the web interface.
+        options.append("--web")
     _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks=web)
     if web and not app.json:
         open_page(app.client.call(OPEN_BROWSER).url or "", help_command=typed("--help"))

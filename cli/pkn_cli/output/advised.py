@@ -14,7 +14,7 @@ _MAX_NOTED = 200
 """A command is printed soon after it is written, and `pkn watch` may run for weeks."""
 _noted: deque[str] = deque(maxlen=_MAX_NOTED)
 # The daemon sets its commands in backticks. A quoted name may hold another one.
-_OF_DAEMON = re.compile(r"""`(?:'[^'`]*pkn'|[^\s`]*pkn) (?>'[^']*'|"[^"]*"|[^`])*+`""")
+_OF_DAEMON = re.compile(r"""`(?:'[^'`]*pkn'|[^\s`]*pkn|uv) (?>'[^']*'|"[^"]*"|[^`])*+`""")
 
 
 def typed(pattern: str, *values: Value) -> str:
