@@ -185,7 +185,7 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
     lie in a folder beside FILE: put both on your site.
 
     --podcast writes your recordings as RSS 2.0, which Apple's player needs, and requires --base. Apple's
-    directory also wants --description, --cover and --category.
+    directory also wants --description, --lang, --cover and --category.
 
     pkn feed serve gives a program on this machine a feed that is always up to date.
     """
