@@ -34,7 +34,9 @@ async def first_questions(face: Face, audience: str | None = None) -> list[Quest
         return question.act != READ, question.group != HELP, question.act == WAIT
 
     found = await face.finding.questions.listed(QuestionFilter(audience=audience, limit=_MAX_ROWS))
-    return sorted(found.questions, key=urgency)[:_ON_HOME]
+    # The user has done their part for the others.
+    pending = [question for question in found.questions if question.conversation.own or question.act != WAIT]
+    return sorted(pending, key=urgency)[:_ON_HOME]
 
 
 def needs_user(question: Question) -> bool:
