@@ -61,7 +61,9 @@ def marks_of(path: Path | str, *, reads: bool = True) -> Marks | None:
     content = b""
     if head.strip(_BLANK):
         content = digest_of_content(head if about.st_size <= READ_BYTES else b"%d %b" % (about.st_size, head))
-    names_readers = _NAMES_READERS.search(head, 0, _FIELDS_BYTES) is not None
+    # An unread file may state an audience. In UTF-16 the word has zeros between its letters.
+    is_unread = about.st_size > 0 and not head
+    names_readers = is_unread or _NAMES_READERS.search(head[:_FIELDS_BYTES].replace(b"\0", b"")) is not None
     place = place_of(path)
     return Marks(place, identity_of(path, about), state_of(place, about), content, names_readers, about)
 

@@ -152,7 +152,7 @@ class KeptFiles:
             causes = [row for row in rows if self._restricts(row, file, audience)]
             if not causes or self._is_out(db, file, audience):
                 self._released.append((marks, audience, ()))
-            elif self._has_yes(file, match) or self._is_script_free(file, causes):
+            elif self._has_yes(file, match, causes) or self._is_script_free(file, causes):
                 self._released.append((marks, audience, (marks.content, file.file.content or b"")))
                 self._opened.update((folder, row.place) for folder, row in match.folders)
             else:
@@ -174,9 +174,11 @@ class KeptFiles:
         audiences = (audience_of_source(db, twin) or PRIVATE for twin in twins)
         return any(not widens(has, audience, self._survey.people) for has in audiences)
 
-    def _has_yes(self, file: Surveyed, match: _Match) -> bool:
+    def _has_yes(self, file: Surveyed, match: _Match, causes: Sequence[Kept]) -> bool:
         path = file.file.path
-        if self._request.everything or self._request.share_kept or path in self._survey.typed:
+        if self._request.share_kept or path in self._survey.typed:
+            return True
+        if self._request.everything and not _has_private_item(causes):
             return True
         if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
             return True
@@ -188,7 +190,7 @@ class KeptFiles:
         is_script = (
             self._chosen is None and self._request.share_kept is None and not self._request.as_followed
         )
-        if not is_script or any(row.reason in _OF_ITEMS and row.audience == PRIVATE for row in causes):
+        if not is_script or _has_private_item(causes):
             return False
         note = f"{WHY[causes[0].reason]}, and other people get it now"
         self.shared.append(FileNote(shown(file.file.path), note))
@@ -211,6 +213,10 @@ class KeptFiles:
             return
         if survey.is_on_disk(file) and (marks := self._marks.get(number) or marks_of(path)) is not None:
             self._rows.append(marks.kept(Reason.NARROWER, audience))
+
+
+def _has_private_item(causes: Iterable[Kept]) -> bool:
+    return any(row.reason in _OF_ITEMS and row.audience == PRIVATE for row in causes)
 
 
 def matching_rows(db: sqlite3.Connection, marks: Marks, body: bytes = b"", *, is_new: bool) -> list[Kept]:

@@ -120,6 +120,17 @@ async def test_naming_a_file_or_stating_its_audience_is_a_yes(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("encoding", "max_read"), [("utf-16", 10), ("utf-8", 0)])
+async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypatch, encoding, max_read):
+    monkeypatch.setattr(remembering, "MAX_LOOSE_READ", max_read)
+    text = ("---\naudience: trusted\n---\n" + BANK).encode(encoding)
+    async with following(tmp_path, {**JOURNAL, "bank.own.md": text}) as garden:
+        (garden.folder / ".gitignore").unlink()
+        await garden.rests()
+        assert await garden.shared() == {"Bread"}
+
+
+@pytest.mark.slow
 async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
     monkeypatch.setattr(remembering, "MAX_IN_FOLDERS", 4)
     large = {f"large/{number}.md": f"# Large {number}\n" for number in range(5)}
@@ -198,6 +209,7 @@ async def test_a_repeated_import_asks_and_a_script_shares_no_private_text(tmp_pa
         script = await imported(garden.one, notes, widen=True)
         assert [Path(file["path"]).name for file in script["kept_back"]] == ["copy.md"]
         assert [Path(file["path"]).name for file in script["notes"]] == ["monday.md"]
+        assert (await imported(garden.one, notes, everything=True))["kept_back"] == script["kept_back"]
         assert await garden.shared() == {"Soup", "Bread", "Monday"}
         assert (await imported(garden.one, notes, share_kept=True))["by_audience"] == {"trusted": 1}
 
