@@ -17,6 +17,7 @@ from pkn_system import system
 
 _INSTANT_SECONDS = 2.0
 """An editor that ends sooner without a change has probably left its window open."""
+_COARSEST_SECONDS = 2
 _NOT_FOUND = (126, 127)
 
 
@@ -30,6 +31,7 @@ class EditorFile:
         self.path = folder / "text.md"
         self._before = text.encode("utf-8", "replace")
         self._is_open = False
+        self.is_saved = False
         with os.fdopen(system.open_descriptor(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "wb") as file:
             file.write(self._before)
 
@@ -41,6 +43,9 @@ class EditorFile:
         """
         editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.usual_editor()
         began = time.monotonic()  # noqa: TID251 - the command has no Environment
+        # An old date shows a save also where file times are coarse.
+        earlier = self.path.stat().st_mtime - _COARSEST_SECONDS
+        os.utime(self.path, (earlier, earlier))
         saved = self._saved_at()
         try:
             status = system.run_editor(editor, self.path)
@@ -52,9 +57,9 @@ class EditorFile:
             raise Failure(
                 "editor-failed", f'the editor "{editor}" ended with an error, so nothing was published'
             )
-        is_untouched = self._saved_at() == saved and not self.is_changed
+        self.is_saved = self.is_changed or self._saved_at() not in (saved, None)
         seconds = time.monotonic() - began  # noqa: TID251
-        self._is_open = is_untouched and seconds < _INSTANT_SECONDS
+        self._is_open = not self.is_saved and seconds < _INSTANT_SECONDS
 
     @property
     def is_changed(self) -> bool:
@@ -101,6 +106,9 @@ class EditorFile:
 
 def open_editor(text: str) -> EditorFile:
     """Let the user edit a text. The running command removes the file, or names it if it fails."""
+    if text and not text.endswith("\n"):
+        # What an editor appends begins on a line of its own.
+        text += "\r\n" if "\r\n" in text else "\n"
     file = EditorFile(text)
     click.get_current_context().meta.setdefault(EDITED, []).append(file)
     file.edit()

@@ -84,6 +84,8 @@ def text_given(words: Sequence[str], what: str) -> str:
 def text_from_editor(before: str = "", *, may_stay: bool = False) -> str:
     """Open $VISUAL or $EDITOR with `before`, and return what the user wrote.
 
+    With `may_stay`, saving it unchanged is enough. Leaving without a save always cancels.
+
     Raises:
         Failure: there is no editor to open, it failed, or the user changed nothing.
     """
@@ -97,7 +99,7 @@ def text_from_editor(before: str = "", *, may_stay: bool = False) -> str:
     file = open_editor(before)
     after = edited_text(file, before)
     if after == before:
-        if may_stay:
+        if may_stay and file.is_saved:
             return before
         file.check_waited()
     if after == before or not after.strip():

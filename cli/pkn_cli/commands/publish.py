@@ -161,6 +161,8 @@ def _is_audience(app: App, word: str) -> bool:
     """Ask the daemon, which knows the names of teams and people."""
     if word.casefold() in ("private", "trusted", "public", "me"):
         return True
+    if "/" in word or os.sep in word:
+        return False
     try:
         app.client.json(ITEMS, ListFilter(audience=word, limit=1))
     except Failure as failure:

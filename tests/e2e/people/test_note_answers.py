@@ -562,6 +562,8 @@ def test_a_preview_promises_only_what_is_true(three, tmp_path):
 def test_an_edited_copy_goes_and_the_note_stays(three, monkeypatch):
     anna, _, bea = three
     question, referral = pass_on(three)
+    monkeypatch.setitem(bea.environment, "VISUAL", "true")
+    assert "--wait" in bea.run("answer", referral, "--with", "Repair log", "--edit", "--yes").stderr
     monkeypatch.setitem(bea.environment, "VISUAL", "sed -i -e '/## Oven/{s/.*/Ask [[Quarrels]]./;q' -e '}'")
     do(bea, "answer", referral, "--with", "Repair log", "--edit", "--yes")
     text = anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
