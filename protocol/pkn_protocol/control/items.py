@@ -71,7 +71,7 @@ class PublishRequest:
 class EditRequest:
     """At least one field; what is absent stays as it was. `tags` replaces all of them. Without `kind` an item
     that is a text takes no content that is none. Without `title` a new text's front matter may say one, and
-    its heading does where the old text's heading was the title.
+    a title that pkn made of the old text follows the new one.
 
     `base` is the id of the version that the change was made from: what others wrote since stays beside the
     new version. `restore` makes the named version the current one again, whatever is current now. Naming a

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from tests.support.folders import write
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
+from tests.support.shells import interactive, read_until
 
 
 @pytest.fixture(scope="module")
@@ -26,6 +28,8 @@ def anna(tmp_path_factory):
         ("The code is 4711", [], "Ring me.", "Ring me."),
         ("The code is 4711", [], "# Door\n\nRing me.", "Door"),
         ("# Code 4711\n\nFor the door.", [], "# Code\n\nFor the door.", "Code"),
+        ("# Code 4711\n\nFor the door.", [], "For the door.", "For the door."),
+        ("# Door\n\nRing me.", ["--title", "Door"], "Ring me.", "Door"),
         ("The code is 4711", ["--title", "Door"], "Ring me.", "Door"),
         ("Door", ["--title", "Door"], "Ring me.", "Door"),
         ("```\nerror\n```\nWhy?", [], "~~~\nerror\n~~~\n#include fails, why?", "#include fails, why?"),
@@ -36,6 +40,30 @@ def test_only_a_title_that_pkn_made_follows_the_text(anna, old, options, new, ti
     anna.pkn("edit", item, "--tag", "door")
     assert anna.run("edit", item, "-", text=new).returncode == 0
     assert anna.pkn("show", item)["title"] == title
+
+
+def test_a_title_goes_with_a_heading_that_had_moved_down(anna):
+    item = anna.pkn("publish", "-m", "# Code 4712")["item"]
+    for text in ("Outdated!\n\n# Code 4712", "Outdated!"):
+        anna.run("edit", item, "-", text=text)
+    assert anna.pkn("show", item)["title"] == "Outdated!"
+
+
+@pytest.mark.slow
+@pytest.mark.needs("bash")
+def test_a_repeated_import_asks_on_a_terminal(anna, tmp_path):
+    files = {".gitignore": "journal\n", "journal/day.md": "# Insufferable\n", "rye.md": "# Rye\n"}
+    notes = write(tmp_path / "notes", files)
+    anna.pkn("import", str(notes), "--no-folder-names")
+    (notes / ".gitignore").unlink()
+    with interactive("bash", anna.home) as terminal:
+        for answers in (["n"], ["y", "y"]):
+            assert not anna.query("insufferable")
+            os.write(terminal, f"pkn import {notes}; echo status $?\n".encode())
+            assert "day.md: it was ignored" in read_until(terminal, r"Share what was kept back\? \[y/N\]")
+            os.write(terminal, "".join(f"{answer}\n" for answer in answers).encode())
+            assert "status 0" in read_until(terminal, r"status \d")
+    assert anna.query("insufferable")
 
 
 @pytest.mark.slow

@@ -9,7 +9,6 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records import limits
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
@@ -18,13 +17,12 @@ from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.notes.markdown import capture_markdown, heading_of
+from pknd.formats.capture.files.reading import capture_file, title_of
+from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.texts import capture_html
-from pknd.formats.capture.notes.titles import is_made_of, title_from
+from pknd.formats.capture.notes.titles import as_stored, is_made_of, title_after
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.headings import retitled
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
@@ -164,7 +162,7 @@ def _title(
     # An editor sends the title that it showed, and a suggestion the one that pkn made for it.
     is_from_editor = is_written and bool(request.shown or request.base)
     if request.title and not (is_from_editor and request.title == item.title):
-        is_made = is_from_editor and not item.own_title and request.title == _made_title(captured)
+        is_made = is_from_editor and not item.own_title and request.title == _made_title(item, captured)
         return request.title, not is_made
     if captured.stated_title and not request.title:
         return captured.stated_title, True
@@ -173,18 +171,20 @@ def _title(
     text = _stored_text(store, item) if before is None else before
     if text is None or not item.title:
         return item.title, None
-    is_html = item.payload is not None and item.payload.type == "text/html"
-    heading = title_and_text(text)[0] if is_html else heading_of(without_comments(text))
-    if clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title:
-        # The user wrote the heading as a title, so it outlasts a text that has none.
-        return captured.heading or item.title, None
-    if not is_html and is_made_of(item.title, text):
-        return _made_title(captured), None
-    return item.title, None
+    if item.payload is not None and item.payload.type == "text/html":
+        is_made = as_stored(title_and_text(text)[0] or "") == item.title
+    else:
+        is_made = is_made_of(item.title, text)
+    return _made_title(item, captured) if is_made else item.title, None
 
 
-def _made_title(captured: Captured) -> str:
-    return captured.heading or title_from(captured.excerpt or captured.text or "")
+def _made_title(item: Item, captured: Captured) -> str:
+    if captured.heading:
+        return captured.heading
+    if item.name and title_of(Path(item.name)) == item.title:
+        # Readers see the file's name anyway, and an import would take it too.
+        return item.title
+    return title_after(item.title, captured.excerpt or captured.text or "")
 
 
 def _stored_text(store: Store, item: Item) -> str | None:

@@ -19,7 +19,7 @@ from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.notes.markdown import heading_of
+from pknd.formats.capture.notes.titles import is_made_of, title_after
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.publishing.premises import Premise, goes_on
@@ -152,15 +152,17 @@ def merged_draft(
     merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
     notes: tuple[str, ...] = ()
     if all(
-        heading_of(texts(one.record.id) or "") == body.title for one, body in zip(own, bodies, strict=True)
+        not (body.own_title or body.url) and is_made_of(body.title, texts(version.record.id) or "")
+        for version, body in zip(own, bodies, strict=True)
     ):
-        merged_title, disputed = heading_of(without_comments(text)) or merged_title, False
+        merged_title, disputed = title_after(merged_title, text), False
     if disputed and title is None:
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
     captured = Captured(
         kind=kind_after(merging.state, record),
         title=title or merged_title,
+        is_title_given=bool(title) or any(body.own_title and body.title == merged_title for body in bodies),
         media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
         text=text,
         data=text.encode("utf-8", "replace"),

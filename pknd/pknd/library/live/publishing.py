@@ -9,7 +9,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.live.batches import clock_in, clock_of, covers, draft_field, is_from, joined
 from pkn_protocol.live.rejoining import rejoin
-from pkn_protocol.pages.history import wording_of
+from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.limits import WRITERS
@@ -57,6 +57,9 @@ def plan_version(
     bases = [one for one in made if one.record.id in newest] or held
     last = max(bases, key=lambda one: sum(clock_in(page.made.get(one.record.id, b"")).values()))
     then = text_of(db, files, [last] if made else bases)
+    if made and then and request.title == tree.start.title and not body_of(last.record).own_title:
+        # Nobody has touched the draft's title, while that of the page may have followed the text.
+        request = replace(request, title=then.title)
     if then is not None and len(then.versions) == 1 and len(bases) == 1:
         said = (
             request.text,

@@ -254,3 +254,17 @@ async def test_a_host_that_falls_silent_is_replaced_within_seconds(
                 second.type("once")
                 await settle(7)
                 assert second.words == ["once"]
+
+
+async def test_a_draft_that_goes_on_brings_no_old_title_back(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ada") as (ada,):
+        item = await page(ada, "The code is 4711\n")
+        async with editor(ada, item) as typist:
+            await settle()
+            draft = typist.last["draft"]
+            for words in ("Ring me", "Knock"):
+                typist.type(words)
+                await settle()
+                change = EditRequest(text=words, title=draft["title"])
+                published = await ada.daemon.library.live.publish(item, draft["key"], typist.head, change)
+                assert published.title == words

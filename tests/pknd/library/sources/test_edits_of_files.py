@@ -10,6 +10,7 @@ import pytest
 
 import pkn_client
 from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pknd.base.advice import in_words
 from tests.support.inside import Inside
@@ -81,7 +82,9 @@ async def test_what_has_no_file_or_is_edited_by_it_is_not_warned_of(tmp_path: Pa
     ("before", "title", "after", "expected"),
     [
         ("# Sloes\n\nfrost", None, "# Medlars\n\nfrost", "Medlars"),
-        ("# Sloes\n\nfrost", None, "no heading any more", "Sloes"),
+        ("# Sloes\n\nfrost", None, "no heading any more", "no heading any more"),
+        ("# Sloes\n\nfrost", None, "Outdated!\n\n# Sloes\n\nfrost", "Sloes"),
+        ("# notes\n\nfrost", None, "its file has that name", "notes"),
         ("# Sloes\n\nfrost", "My sloes", "# Medlars\n\nfrost", "My sloes"),
         ("no heading", "My sloes", "another first line", "My sloes"),
         ("---\ntitle: Sloes\n---\nfrost", None, "# Medlars\n\nfrost", "Sloes"),
@@ -120,3 +123,13 @@ async def test_an_edit_of_a_page_or_of_bytes_keeps_their_title_too(tmp_path: Pat
         item = (await daemon.library.items.publish(PublishRequest(path=str(picture)))).item
         assert (await daemon.library.items.edit(item, EditRequest(path=str(other)))).title == "sloes.bin"
         assert (await daemon.library.items.show(item, fetch=False, timeout_s=1)).name == "sloes.bin"
+
+
+async def test_a_made_title_follows_a_merge(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        items = daemon.library.items
+        first = await items.publish(PublishRequest(text="The code is 4711"))
+        for text in ("The code is 4712", "The code is 4713"):
+            await items.edit(first.item, EditRequest(text=text, base=first.id))
+        await daemon.library.editing.merge(first.item, MergeRequest(text="Ring me."), timeout_s=1)
+        assert (await items.show(first.item, fetch=False, timeout_s=1)).title == "Ring me."

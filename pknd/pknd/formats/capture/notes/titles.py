@@ -8,6 +8,7 @@ from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import blanked, code_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.capture.syntax.marks import plain_markdown, plain_prose
 
 _MAX_CHARS = 80
@@ -32,8 +33,22 @@ def is_made_of(title: str, text: str) -> bool:
     seen = without_comments(text)
     as_typed = _shortened(first_line(seen, strip="#") or _UNTITLED)
     in_browser = first_line(plain_prose(seen)) or first_line(plain_markdown(seen))
-    titles = (title_from(text), as_typed, in_browser)
-    return any(clipped(" ".join(made.split()), TITLE_BYTES) == title for made in titles)
+    titles = (heading_of(seen), title_from(text), as_typed, in_browser)
+    return title in map(as_stored, titles) or _has_heading(seen, title)
+
+
+def title_after(title: str, text: str) -> str:
+    """Let a title that pkn made follow a changed text. A heading that has only moved down stays the title."""
+    seen = without_comments(text)
+    return heading_of(seen) or (title if _has_heading(seen, title) else title_from(text))
+
+
+def as_stored(title: str) -> str:
+    return clipped(" ".join(title.split()), TITLE_BYTES)
+
+
+def _has_heading(text: str, title: str) -> bool:
+    return any(as_stored(heading_of(line)) == title for line in text.splitlines() if line.startswith("# "))
 
 
 def _shortened(line: str) -> str:
