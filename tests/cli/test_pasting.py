@@ -136,7 +136,7 @@ def test_no_message_puts_a_command_together_by_itself():
     named = re.compile(rf"\bpkn ({'|'.join(COMMANDS)})\b")
     found = []
     for path, tree in modules().items():
-        allowed = [
+        allowed: list[ast.AST] = [
             node
             for node in ast.walk(tree)
             if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)

@@ -13,7 +13,7 @@ from pkn_protocol.questions.state import state_of
 from pkn_protocol.questions.thread import spoken_words, thread_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.ids import cid_text, parse_cid
+from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, parse_cid
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import ENDED, MOST_ANSWERS
 from tests.vectors import questions
@@ -26,13 +26,13 @@ DESK, LAPTOP = REFERRAL.by, questions.key("laptop").public
 
 @dataclass(frozen=True)
 class People:
-    me: bytes = CARLA
-    steps: dict = field(default_factory=lambda: dict.fromkeys((ANNA, CARLA, DORA, BEA), 1))
-    members: frozenset = frozenset({ANNA, CARLA, DORA})
-    blocked: tuple = ()
-    circles: tuple = (TEAM,)
-    left: tuple = ()
-    removed: tuple = ()
+    me: AuthorId = CARLA
+    steps: dict[AuthorId, int] = field(default_factory=lambda: dict.fromkeys((ANNA, CARLA, DORA, BEA), 1))
+    members: frozenset[AuthorId] = frozenset({ANNA, CARLA, DORA})
+    blocked: tuple[AuthorId, ...] = ()
+    circles: tuple[str, ...] = (TEAM,)
+    left: tuple[str, ...] = ()
+    removed: tuple[tuple[AuthorId, DeviceId], ...] = ()
 
     @property
     def known(self):
@@ -113,6 +113,7 @@ def test_a_dropped_copy_forbids_its_original():
 def test_each_side_is_told_when_the_other_is_out_of_reach():
     for people, told in ((People(steps={ANNA: 1}), QUESTION), (People(circles=(), left=(TEAM,)), REFERRAL)):
         [duty] = duties_of(carried(BEGUN, ANSWER), people, DESK)
+        assert isinstance(duty, Report)
         assert (duty.status, duty.side.item) == (ENDED, told.id)
     ended = status(4, QUESTION, ENDED)
     assert plan(carried(BEGUN, ended)) == [["retract", cid_text(ended.id)]]
@@ -140,7 +141,8 @@ _MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number i
     ],
 )
 def test_words_cross_unless_an_obstacle_is_known(people, held, about, obstacle):
-    assert crossing_of(held, people, about.id).obstacle is obstacle
+    crossing = crossing_of(held, people, about.id)
+    assert crossing is not None and crossing.obstacle is obstacle
 
 
 def test_the_words_lack_only_what_older_programs_need():

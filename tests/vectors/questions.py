@@ -64,8 +64,16 @@ def status(second: int, on: Record, value: str, by: str = "Carla") -> Record:
 
 
 def copy_of(original: Record, second: int) -> Record:
-    fields = {"base": (original.id,), "mark": PASSED_ON, "speaker": "Bea", "via": REFERRAL.id}
-    return comment("Carla", second, QUESTION, "Bea answers: Heat.", **fields)
+    return comment(
+        "Carla",
+        second,
+        QUESTION,
+        "Bea answers: Heat.",
+        base=(original.id,),
+        mark=PASSED_ON,
+        speaker="Bea",
+        via=REFERRAL.id,
+    )
 
 
 BEGUN = status(1, QUESTION, REFERRED)

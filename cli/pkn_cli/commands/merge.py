@@ -150,8 +150,8 @@ def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[ob
         file.remove()
     # Only the user can read this file: the item may be sealed.
     descriptor, path = tempfile.mkstemp(prefix="pkn-merge-", suffix=".md")
-    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        file.write(text)
+    with os.fdopen(descriptor, "w", encoding="utf-8") as kept:
+        kept.write(text)
     versions = [short_ref(version) for version in merged.merged]
     raise Failure(
         "conflicts",

@@ -84,6 +84,7 @@ async def test_an_error_names_the_home_and_the_next_step(tmp_path: Path) -> None
         StdioServerParameters(command=str(PKN), args=["--home", str(tmp_path), "mcp"])
     ) as client:
         [said] = (await client.call_tool("search", {"question": "bread"})).content
+    assert said.type == "text"
     assert f"tried the home {tmp_path.resolve()}" in said.text
     assert "start it with: " in said.text and '"--home", DIR' in said.text
 

@@ -113,8 +113,13 @@ def test_an_erasure_empties_the_caches_of_a_child(tmp_path: Path) -> None:
 @pytest.mark.needs("posix")
 def test_a_foreign_kill_is_told_from_a_crash(make: Make) -> None:
     worker = make()
+
+    def kill() -> None:
+        assert worker.pid is not None
+        os.kill(worker.pid, signal.SIGKILL)
+
     with pytest.raises(ProcessKilled):
-        worker.ask(b"hang", lambda *_: os.kill(worker.pid, signal.SIGKILL))
+        worker.ask(b"hang", lambda *_: kill())
     with pytest.raises(WorkerFailed) as failure:
         worker.ask(b"die")
     assert not isinstance(failure.value, ProcessKilled)

@@ -276,7 +276,7 @@ async def test_questions_at_the_same_moment_differ(make: Callable[[], Seen]) -> 
         for seen in (ada, bruno):
             await seen.discovery.start(LOOPBACK, 1234, announces=False)
             seen.discovery.ask()
-        questions = []
+        questions: list[bytes] = []
         async with asyncio.timeout(PATIENCE_SECONDS):
             while len(questions) < 4:
                 packet, (_, port) = await asyncio.get_running_loop().sock_recvfrom(tap, 9000)

@@ -337,7 +337,7 @@ async def test_too_many_requests_pause_the_whole_host(
         for _ in range(2):
             await refreshed(daemon)
         assert len(site.requests) == 1
-        assert all(feed.next > ann.now() + 3_500_000 for feed in (await feeds.feeds()).feeds)
+        assert all((feed.next or 0) > ann.now() + 3_500_000 for feed in (await feeds.feeds()).feeds)
 
 
 def test_opml_keeps_every_character_that_xml_allows() -> None:

@@ -40,8 +40,8 @@ def test_a_server_is_left_alone_as_long_as_it_asks() -> None:
 
 def test_too_many_requests_never_shorten_the_wait() -> None:
     feed = StoredFeed(1, "http://a/f")
-    waits = [failed(feed, times, status=429).due - NOW for times in range(1, 9)]
-    assert waits == [hours * HOUR_MS for hours in (1, 2, 4, 8, 16, 24, 24, 24)]
+    due = [failed(feed, times, status=429).due for times in range(1, 9)]
+    assert due == [NOW + hours * HOUR_MS for hours in (1, 2, 4, 8, 16, 24, 24, 24)]
     assert failed(feed, status=429, retry_after=1).not_before == NOW + HOUR_MS
     assert failed(feed, status=429, retry_after=7200).not_before == NOW + 2 * HOUR_MS
     assert failed(StoredFeed(1, "http://a/f", every=48 * HOUR_MS), status=429).due == NOW + 48 * HOUR_MS
