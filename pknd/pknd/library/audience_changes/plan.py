@@ -35,7 +35,7 @@ from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.references import find_item
 from pknd.library.sources.files import file_of
-from pknd.library.versions.editors import governs, is_admin, is_own
+from pknd.library.versions.editors import governs, is_admin, is_own, is_own_version
 from pknd.library.versions.item_text import held_versions, merged_text
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
@@ -349,7 +349,9 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
         origin = get(db, source)
         if origin is not None and origin.record.audience in (None, now if name_in(now) else None):
             return
-        if origin is None or origin.record.author != people.me:
+        if origin is None or not is_own_version(
+            state_of(db, origin.record.item_id), origin.record, people.me
+        ):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "it was copied from a text whose author chose other readers",

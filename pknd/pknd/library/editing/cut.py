@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.pages import CutRequest
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -15,6 +16,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import title_from
 from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.versions.editors import is_own_version
 from pknd.social.circles.read_only import check_writer, only_reads
 from pknd.social.trust.audiences import audience_label, audience_of, check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -53,6 +55,7 @@ def capture_cutting(held: Held, request: CutRequest) -> Captured:
 
 def cutting_draft(
     held: Held,
+    state: ItemState,
     captured: Captured,
     request: CutRequest,
     *,
@@ -61,7 +64,7 @@ def cutting_draft(
 ) -> tuple[UnsignedVersion, tuple[str, ...]]:
     """Draft a new item from a passage of another item. Also return warnings about who can read it."""
     # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
-    audience, notes = _readers(held, captured, request.audience, people=people, default=default)
+    audience, notes = _readers(held, state, captured, request.audience, people=people, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body
     check_widening(people, "this text", was, audience, confirmed=request.widen, or_else=_WITHOUT_YES)
     if isinstance(item, Item) and not widens(was, audience, people):
@@ -76,24 +79,24 @@ def cutting_draft(
 
 
 def _readers(
-    held: Held, captured: Captured, asked: str | None, *, people: PeopleView, default: str
+    held: Held, state: ItemState, captured: Captured, asked: str | None, *, people: PeopleView, default: str
 ) -> tuple[str, tuple[str, ...]]:
     record, was = held.record, held.record.audience or PUBLIC
     if was == PUBLIC:
         return audience_of(asked, captured.audience, default), ()
-    is_writer = record.author == people.me
+    is_own = is_own_version(state, record, people.me)
     # The user's item may itself be a cutting of another person's text.
-    is_own = is_writer and isinstance(record.body, Item) and record.body.derived_from is None
-    usual = was if is_writer else PRIVATE
+    may_widen = is_own and isinstance(record.body, Item) and record.body.derived_from is None
+    usual = was if is_own else PRIVATE
     audience = audience_of(asked, captured.audience, usual)
     # A team has the same readers whoever writes for it, which `trusted` has not.
     is_of_team = name_in(was) is not None and was in people.circles
     if is_of_team and audience == was:
         check_writer(people, was)
         return audience, ()
-    if not is_own and widens(usual, audience):
+    if not may_widen and widens(usual, audience):
         possible = "a private copy is possible"
-        if (is_writer and was != PRIVATE) or (is_of_team and not only_reads(people, was)):
+        if (is_own and was != PRIVATE) or (is_of_team and not only_reads(people, was)):
             possible += f", or one for {audience_label(people, was)}"
         raise DomainError(
             ErrorCode.CONFLICT,
@@ -102,4 +105,4 @@ def _readers(
             possible,
         )
     note = "the original is not public, so the copy is private: its author chose who reads these words"
-    return audience, () if is_writer else (note,)
+    return audience, () if is_own else (note,)

@@ -13,6 +13,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry, MergePlan
 from pkn_protocol.text.ancestry import plan_merge as plan_in
 from pkn_protocol.text.merge import merge_tags, merge_values
@@ -204,7 +205,8 @@ def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
     """Refuse a merge that would show a text to more people than its author chose."""
     audience = other.record.audience or PUBLIC
     target = held.record.audience or PUBLIC
-    if audience == PUBLIC or target == PRIVATE:
+    is_same_team = audience == target and name_in(target) is not None
+    if audience == PUBLIC or target == PRIVATE or is_same_team:
         return
     if other.record.author != me or widens(audience, target):
         raise DomainError(

@@ -155,7 +155,7 @@ class Editing:
         captured = await asyncio.to_thread(capture_cutting, held, request)
         captured = with_circle(captured, self._people.view, request.audience)
         draft, notes = await asyncio.to_thread(
-            cutting_draft, held, captured, request, people=self._people.view, default=default
+            cutting_draft, held, state, captured, request, people=self._people.view, default=default
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [made] = await self._publisher.publish([replace(draft, premises=(goes_on(state, held.record.id),))])

@@ -26,6 +26,11 @@ def is_own(state: ItemState, me: AuthorId) -> bool:
     return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
 
 
+def is_own_version(state: ItemState, version: Record, me: AuthorId) -> bool:
+    """Tell whether the user wrote a version of an item of their own. An edit makes no other page theirs."""
+    return version.author == me and is_own(state, me)
+
+
 def is_admin(state: ItemState, view: PeopleView) -> bool:
     """Tell whether the user is an admin of an item's circle."""
     circle = view.circles.get(state.circle or "")

@@ -12,6 +12,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import CutRequest, MergeRequest
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
@@ -25,7 +26,7 @@ from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, wiki
+from tests.support.wiki import CIRCLE, change, wiki
 from tests.support.wiki import page as team_page
 
 
@@ -283,3 +284,44 @@ async def test_a_writer_cuts_a_teams_page_for_that_team_alone(tmp_path: Path) ->
         await settle()
         assert (await seen(bruno.daemon, door)).audience == f"Anna/{CIRCLE}"
         await refused(cut(CIRCLE), ErrorCode.CONFLICT)
+
+
+@pytest.mark.slow
+async def test_an_edit_does_not_make_a_colleagues_page_ones_own(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        door = await team_page(anna, "# Door\n\nThe door is red.\n")
+        await change(bruno, door, "red", "blue")
+        library = bruno.daemon.library
+        for_all = CutRequest(text="The door", audience="public", widen=True)
+        await refused(library.editing.cut(door, for_all), ErrorCode.CONFLICT)
+        cutting = await library.editing.cut(door, CutRequest(text="The door"))
+        assert cutting.audience == "private"
+        moved = library.readers.change(cutting.id, ReadersRequest("public", confirmed=True))
+        assert "whose author chose other readers" in await refused(moved, ErrorCode.CONFLICT)
+
+        own = await team_page(bruno, "# Gate\n\nThe door is in the gate.\n")
+        assert (await library.editing.cut(own, for_all)).audience == "public"
+        cutting = await library.editing.cut(own, CutRequest(text="The door"))
+        assert cutting.audience == CIRCLE
+        moved = library.readers.change(cutting.id, ReadersRequest("public", confirmed=True))
+        assert (await moved).published.audience == "public"
+
+
+@pytest.mark.slow
+async def test_a_sections_page_is_cut_for_that_section_and_merged_back(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        await anna.daemon.social.circles.new("board", CircleRequest(("Bruno",), team=CIRCLE))
+        request = PublishRequest(text="# Pay\n\nIt rises.\n", kind=Kind.PAGE, audience="board")
+        pay = (await anna.daemon.library.items.publish(request)).item
+        await settle()
+
+        def cut(audience):
+            text = "# Pay\n\nIt rises.\n\nIn May.\n"
+            return bruno.daemon.library.editing.cut(pay, CutRequest(text=text, audience=audience, widen=True))
+
+        assert f"a copy for {CIRCLE} would" in await refused(cut(CIRCLE), ErrorCode.CONFLICT)
+        cutting = await cut("board")
+        await settle()
+        assert (await seen(anna.daemon, cutting.id)).audience == "board"
+        await anna.daemon.library.editing.merge(pay, MergeRequest(others=(cutting.id,)), timeout_s=5)
+        assert "In May." in (await seen(anna.daemon, pay)).text
