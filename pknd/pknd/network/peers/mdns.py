@@ -327,7 +327,7 @@ def has_network() -> bool:
 def reachable(*adapters: Sequence[str]) -> list[str]:
     """Choose the addresses to tell others from those of each adapter; loopback if there is nothing else.
 
-    A link-local address counts unless its own adapter has another of IPv4 (RFC 3927, 1.9 and 3). So neither
+    A link-local address counts unless its own adapter has another of IPv4 (RFC 3927, 3). So neither
     Wi-Fi nor the bridge of containers hides a direct cable.
     """
     chosen = []

@@ -14,7 +14,6 @@ from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, timestamp
 
 _NAMESPACES = {
     "xmlns:itunes": "http://www.itunes.com/dtds/podcast-1.0.dtd",
-    "xmlns:content": "http://purl.org/rss/1.0/modules/content/",
     "xmlns:atom": "http://www.w3.org/2005/Atom",
 }
 _PLAYER_TYPES = {"audio/mp4": "audio/x-m4a"}
