@@ -32,6 +32,7 @@ DEFAULT = (
 )
 BY_NAME = (
     "fanout_simulation",
+    "far_order",
     "far_search",
     "findable",
     "following",

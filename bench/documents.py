@@ -41,16 +41,20 @@ def is_there(name: str) -> bool:
 
 def collection(name: str) -> Collection:
     """A public collection."""
-    folder = folder_of(name)
-    lines = (folder / "docs.jsonl").read_text(encoding="utf-8").splitlines()
+    return collection_in(folder_of(name))
+
+
+def collection_in(folder: Path) -> Collection:
+    # Split as bytes, since a JSON string may have a Unicode line separator.
+    lines = (folder / "docs.jsonl").read_bytes().splitlines()
     documents = {str(d["id"]): f"{d['title']}\n{d['text']}" for d in map(json.loads, lines)}
-    asked = (folder / "queries.jsonl").read_text(encoding="utf-8").splitlines()
+    asked = (folder / "queries.jsonl").read_bytes().splitlines()
     grades: dict[str, dict[str, int]] = defaultdict(dict)
     for line in (folder / "qrels.tsv").read_text(encoding="utf-8").splitlines():
         query, document, grade = line.split()
         grades[query][document] = int(grade)
     queries = {str(q["id"]): str(q["text"]) for q in map(json.loads, asked)}
-    return Collection(name, documents, queries, grades)
+    return Collection(folder.name, documents, queries, grades)
 
 
 def collections() -> list[Collection]:

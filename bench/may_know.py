@@ -1,90 +1,187 @@
-"""Precision and recall of "Bea may know" and "your note may answer", on XQuAD.
+"""Precision and recall of "Bea may know" and "your note may answer".
 
-The threshold was tuned on one half of the 48 articles, and this measures the other. In each of ten deals,
-three people get four articles each. The questions on the other twelve should get no name.
+`PKN_BENCH_QUESTIONS` names collections of real questions, as folders in the form of PATH. Half of their
+questions get one answering note. The others are on the same subject, lose their answers, and should get no
+name. These are measured by words, and with the English model. XQuAD is measured by words.
 """
 
 from __future__ import annotations
 
+import os
 import random
 import sqlite3
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
+from functools import cache
 from pathlib import Path
 from statistics import mean
+from typing import NamedTuple
 
+import numpy as np
+
+from bench import documents
 from bench.dealt import NOW, dealt
-from bench.documents import COLLECTIONS, collection, is_there
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.finding.search.matching.answering import answering_notes
+from pknd.finding.search.matching.may_answer import answering_notes
+from pknd.finding.search.meaning.indexer import first_passage, sentences_in
+from pknd.finding.search.meaning.ranking import Calibration, Question
+from pknd.finding.search.meaning.vectors import Floats, VectorIndex, packed
+from pknd.formats.capture.syntax.excerpts import excerpt_of
+from pknd.formats.embedding.embedder import Embedder
+from pknd.formats.embedding.models import fingerprint
+from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import Filter
+from tests.support.models import english_model
 
 _XQUAD = "xquad-en-en"
-_PEOPLE, _DEALT, _ABSTRACTS = 3, 12, 450
+_XQUAD_PEOPLE, _ARTICLES, _ABSTRACTS = 3, 12, 450
+_PEOPLE, _NOTES, _TOPICS = 6, sized(20, 300, 300), sized(10, 200, 200)
 _NAMED_PEOPLE, _NAMED_NOTES = 2, 3
-_Questions = Sequence[tuple[str, str]]
-"""Each question with the paragraph that answers it."""
-_Trial = tuple[Sequence[object], object]
-"""The suggestions, and the right one if there is any."""
+_Trial = tuple[Sequence[object], Collection[object]]
+"""The suggestions, and those that would be right."""
 
 
-def run(half: slice = slice(24, 48)) -> Iterator[Figure]:
-    if not is_there(_XQUAD):
-        raise Skipped(f"{_XQUAD} is missing")
-    xquad, by_title = collection(_XQUAD), defaultdict[str, dict[str, str]](dict)
+class _Deal(NamedTuple):
+    """Each person's texts by name, and each question with the names of the texts that answer it."""
+
+    shares: Sequence[Mapping[str, str]]
+    asked: Sequence[tuple[str, Collection[str]]]
+
+
+def run() -> Iterator[Figure]:
+    folders = [Path(name) for name in os.environ.get("PKN_BENCH_QUESTIONS", "").split(os.pathsep) if name]
+    if not (folders or documents.is_there(_XQUAD)):
+        raise Skipped(f"{_XQUAD} is missing, and PKN_BENCH_QUESTIONS names no folder")
+    if documents.is_there(_XQUAD):
+        yield from _xquad()
+    for collection in map(documents.collection_in, folders):
+        deals = [_real_deal(collection, random.Random(seed)) for seed in range(sized(1, 1, 10))]
+        yield from _measure(f"{collection.name} by words", deals)
+        with closing(_Vectors()) as vectors:
+            yield from _measure(f"{collection.name} with the model", deals, vectors)
+
+
+def _real_deal(collection: documents.Collection, chance: random.Random) -> _Deal:
+    by_answers = defaultdict[tuple[str, ...], list[str]](list)
+    for number, question in collection.queries.items():
+        grades = collection.grades.get(number, {})
+        answers = sorted(name for name in grades.keys() & collection.documents.keys() if grades[name] > 0)
+        if answers:
+            by_answers[tuple(answers)].append(question)
+    topics = chance.sample(sorted(by_answers), min(_TOPICS, len(by_answers)))
+    answering = {chance.choice(answers) for answers in topics[::2]}
+    others = sorted(collection.documents.keys() - {name for answers in topics for name in answers})
+    names = [*sorted(answering), *chance.sample(others, min(_NOTES - len(answering), len(others)))]
+    chance.shuffle(names)
+    shares = [
+        {name: collection.documents[name] for name in names[person::_PEOPLE]} for person in range(_PEOPLE)
+    ]
+    return _Deal(shares, [(question, answers) for answers in topics for question in by_answers[answers]])
+
+
+def _xquad() -> Iterator[Figure]:
+    """Deal 12 of 24 articles to three people, and ask the questions on all 24."""
+    xquad = documents.collection(_XQUAD)
+    by_title = defaultdict[str, dict[str, str]](dict)
     for name, text in xquad.documents.items():
         by_title[text.partition("\n")[0]][name] = text
     articles = [by_title[title] for title in sorted(by_title)]
     random.Random(1).shuffle(articles)
-    articles = articles[half]
+    articles = articles[24:]
     asked = [
-        (text, name)
+        (text, [name])
         for number, text in xquad.queries.items()
         for name in xquad.grades[number]
         if any(name in article for article in articles)
     ]
     lines = Path(__file__).with_name("reworded_questions.tsv").read_text(encoding="utf-8").splitlines()
-    reworded = [line.partition("\t")[::2] for line in lines if not line.startswith("#")]
-    yield from _measure("XQuAD", articles, asked)
-    yield from _measure("in other words", articles, reworded)
-    if all(map(is_there, COLLECTIONS)):
+    reworded = [(text, names) for text, *names in (line.split("\t") for line in lines if line[:1] != "#")]
+
+    def deals(questions: Sequence[tuple[str, list[str]]], unrelated: Sequence[str] = ()) -> Iterator[_Deal]:
+        for seed in range(1 if unrelated else sized(1, 3, 10)):
+            parts = random.Random(seed).sample(articles, _ARTICLES)
+            parts += [{f"unrelated {number}": text} for number, text in enumerate(unrelated)]
+            shares = [
+                {name: text for part in parts[person::_XQUAD_PEOPLE] for name, text in part.items()}
+                for person in range(_XQUAD_PEOPLE)
+            ]
+            yield _Deal(shares, questions)
+
+    yield from _measure("XQuAD", deals(asked))
+    yield from _measure("in other words", deals(reworded))
+    if all(map(documents.is_there, documents.COLLECTIONS)):
         abstracts = [
-            text for name in COLLECTIONS for text in [*collection(name).documents.values()][-_ABSTRACTS:]
+            text
+            for name in documents.COLLECTIONS
+            for text in [*documents.collection(name).documents.values()][-_ABSTRACTS:]
         ]
-        yield from _measure("XQuAD among unrelated abstracts", articles, asked, abstracts)
+        yield from _measure("XQuAD among unrelated abstracts", deals(asked, abstracts))
 
 
-def _measure(
-    label: str, articles: Sequence[Mapping[str, str]], asked: _Questions, unrelated: Sequence[str] = ()
-) -> Iterator[Figure]:
+class _Vectors:
+    """The English model. It embeds each text once, as the daemon would."""
+
+    def __init__(self) -> None:
+        self._fingerprint = fingerprint(english_model())
+        self._embedder = Embedder(english_model(), self._fingerprint)
+        self._of_question = cache(self._embed_question)
+        self._of_text = cache(self._embed_text)
+
+    def store(self, db: sqlite3.Connection, texts: Mapping[Cid, str]) -> Callable[[str], Question]:
+        """Store the vectors of a home's notes. Return the maker of its questions."""
+        embeddings.choose_model(db, self._fingerprint)
+        queue = embeddings.waiting(db, len(texts))
+        embeddings.put(db, [(waiting, self._of_text(texts[Cid(waiting.id)]), b"") for waiting in queue])
+        width = len(self._of_question(""))
+        index = VectorIndex(self._fingerprint, width)
+        # Suggestions have a fixed threshold.
+        unused = Calibration(np.zeros(width, np.float32), 0.0, False)
+        return lambda text: Question(text, self._of_question(text), index, unused)
+
+    def close(self) -> None:
+        self._embedder.worker.close()
+
+    def _embed_question(self, text: str) -> Floats:
+        return self._embedder.embed([[text, ""]])[0].vector
+
+    def _embed_text(self, text: str) -> bytes:
+        title, _, body = text.partition("\n")
+        vectors = [self._embedder.embed([[title, excerpt_of(body, title)]])[0].vector]
+        sentences = [*sentences_in(body, str)]
+        while sentences:
+            passage = [sentence.text for sentence in first_passage(sentences)]
+            [embedded] = self._embedder.embed([[title, *passage]])
+            vectors.append(embedded.vector)
+            del sentences[: len(embedded.sentences)]
+        return b"".join(map(packed, vectors))
+
+
+def _measure(label: str, deals: Iterable[_Deal], vectors: _Vectors | None = None) -> Iterator[Figure]:
     trials: dict[str, list[_Trial]] = {"people": [], "notes": []}
-    for seed in range(sized(1, 3 if unrelated else 10, 10)):
-        parts = random.Random(seed).sample(articles, _DEALT)
-        parts += [{f"unrelated {number}": text} for number, text in enumerate(unrelated)]
-        shares = [
-            {name: text for part in parts[person::_PEOPLE] for name, text in part.items()}
-            for person in range(_PEOPLE)
-        ]
+    for shares, asked in deals:
         writers = {name: person for person, share in enumerate(shares) for name in share}
         with (
             tempfile.TemporaryDirectory(prefix="pkn-bench-") as folder,
-            dealt([{}, *shares], Path(folder, "homes"), exchanged=True) as ((go_between, *homes), names),
+            dealt([{}, *shares], Path(folder, "homes"), exchanged=True) as (homes, names),
         ):
-            for question, answer in asked:
-                people = dict.fromkeys(writers[names[note]] for note in _notes(go_between.db, question))
-                trials["people"].append(([*people][:_NAMED_PEOPLE], writers.get(answer)))
-                for home, share in zip(homes, shares, strict=True):
-                    notes = [names[note] for note in _notes(home.db, question)]
-                    trials["notes"].append((notes[:_NAMED_NOTES], answer if answer in share else None))
+            texts = {cid: shares[writers[name]][name] for cid, name in names.items()}
+            go_between, *holders = (_suggester(home.db, names, texts, vectors) for home in homes)
+            for question, answers in asked:
+                people = dict.fromkeys(writers[name] for name in go_between(question))
+                knowing = {writers[name] for name in answers if name in writers}
+                trials["people"].append(([*people][:_NAMED_PEOPLE], knowing))
+                for suggest, share in zip(holders, shares, strict=True):
+                    trials["notes"].append((suggest(question)[:_NAMED_NOTES], share.keys() & answers))
     for subject, found in trials.items():
         outcomes = {
-            "precision": [name == right for named, right in found for name in named],
-            "recall": [right in named for named, right in found if right is not None],
-            "named although none knows": [bool(named) for named, right in found if right is None],
+            "precision": [name in right for named, right in found for name in named],
+            "recall": [any(name in right for name in named) for named, right in found if right],
+            "named although none knows": [bool(named) for named, right in found if not right],
         }
         for measure, cases in outcomes.items():
             yield Figure(
@@ -92,8 +189,16 @@ def _measure(
             )
 
 
-def _notes(db: sqlite3.Connection, question: str) -> list[Cid]:
-    return [
-        hit.held.record.id
-        for hit in answering_notes(db, IndexReader(db), question, "en", Filter(now=NOW), lambda _: True)
-    ]
+def _suggester(
+    db: sqlite3.Connection, names: Mapping[Cid, str], texts: Mapping[Cid, str], vectors: _Vectors | None
+) -> Callable[[str], list[str]]:
+    meaning_of = vectors.store(db, texts) if vectors else lambda _: None
+
+    def suggest(question: str) -> list[str]:
+        wanted = Filter(now=NOW)
+        hits = answering_notes(
+            db, IndexReader(db), question, "en", wanted, lambda _: True, meaning_of(question)
+        )
+        return [names[hit.held.record.id] for hit in hits]
+
+    return suggest

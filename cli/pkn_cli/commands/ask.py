@@ -13,12 +13,21 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.meaning import offer_for_question
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import author_name, item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_given
-from pkn_protocol.control.discovering import SOLVED_LIKE, WHO, Experts, Related, SolvedRequest, WhoRequest
+from pkn_protocol.control.discovering import (
+    SOLVED_LIKE,
+    WHO,
+    Expert,
+    Experts,
+    Related,
+    SolvedRequest,
+    WhoRequest,
+)
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
@@ -89,6 +98,7 @@ def ask(
         _name_solved(app, published.title)
     with suppress(Failure):
         _name_experts(app, published.title, published.audience)
+    offer_for_question(app, published.id)
 
 
 def _name_solved(app: App, question: str) -> None:
@@ -97,16 +107,18 @@ def _name_solved(app: App, question: str) -> None:
         app.note(harmless(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
 
 
+def _with_note(expert: Expert) -> str:
+    name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=False)
+    return f'{name} (wrote "{harmless(expert.items[0].title)}")' if expert.items else name
+
+
 def _name_experts(app: App, question: str, audience: str) -> None:
     reply = app.client.json(WHO, WhoRequest(question, audience=audience, question=True))
     others = [one for one in read(Experts, reply).people if one.trust is not Trust.SELF]
-    names = [
-        author_name(one.author, one.author_name, claimed=one.author_claimed, own=False)
-        for one in others[:_NAMED]
-    ]
+    names = [*map(_with_note, others[:_NAMED])]
     if names:
         more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
         app.note(
-            f"may know the answer: {', '.join(names)}{more}; "
+            f"a guess at who may know the answer: {', '.join(names)}{more}; "
             "it is news to colleagues, and to people who trust you or somebody who vouches for you"
         )

@@ -148,22 +148,29 @@ def _offer_teams(app: App, teams: tuple[str, ...]) -> None:
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:
-    """Return the last result of the stream. Until it comes, a terminal shows the first one."""
+    """Return the stream's last result. Until it comes, a terminal shows the first, or the order by words."""
     events = app.client.lines(QUERY, request)
     with StatusLine("searching", enabled=not app.json):
         event = next(events)
-    is_shown = not app.json and event["event"] != "final"
-    hits = read(QueryResult, event["result"]).hits if is_shown else ()
-    with preview(hits), StatusLine("", enabled=is_shown) as line:
-        while True:
-            result: JsonObject = event["result"]
-            if event["event"] == "final":
-                return result
-            line.update(
-                f"{count(len(result['hits']), 'result')} so far, "
-                f"{result['peers_answered']} of {result['peers_asked']} peers answered"
-            )
-            event = next(events)
+    while event["event"] != "final":
+        hits = () if app.json else read(QueryResult, event["result"]).hits
+        with preview(hits), StatusLine("", enabled=not app.json) as line:
+            while True:
+                line.update(_progress(event["result"]))
+                event = next(events)
+                if event["event"] == "final" or event["result"].get("ordering"):
+                    break
+    result: JsonObject = event["result"]
+    return result
+
+
+def _progress(result: JsonObject) -> str:
+    if result.get("ordering"):
+        return "ordering by meaning"
+    return (
+        f"{count(len(result['hits']), 'result')} so far, "
+        f"{result['peers_answered']} of {result['peers_asked']} peers answered"
+    )
 
 
 def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> None:

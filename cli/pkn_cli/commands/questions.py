@@ -19,8 +19,10 @@ from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_wi
 from pkn_protocol.control.questions import (
     CLOSE,
     GROUP_TITLES,
+    PASS_ON,
     QUESTIONS,
     REOPEN,
+    SEND_NOTE,
     SKIP,
     UNSKIP,
     Question,
@@ -71,8 +73,16 @@ def _print_row(question: Question) -> None:
     if room := columns():
         title = clip(title, max(room - display_width(f"{reference}    {facts}"), _MIN_TITLE))
     click.echo(f"{accent(reference)}  {title}  {dim(facts)}")
-    for line in filter(None, (question.hint, next_command(question))):
+    for line in filter(None, (_hint(question), next_command(question))):
         click.echo(dim(f"  {harmless(line)}"))
+
+
+def _hint(question: Question) -> str:
+    if question.act not in (PASS_ON, SEND_NOTE):
+        return question.hint
+    notes = question.passing.because if question.passing and question.act == PASS_ON else ()
+    titles = " and ".join(f'"{note.title}"' for note in notes)
+    return f"A guess: {question.hint}" + (f" (wrote {titles})" if titles else "")
 
 
 def _print_outcome(app: App, question: Question, outcome: str) -> None:

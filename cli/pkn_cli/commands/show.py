@@ -114,6 +114,10 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     if detail.audience not in _NO_CIRCLES and not _is_missing(detail):
         note_shown(app, detail.item, detail.shown or (detail.id,))
     _note_pages(app, detail, here.page)
+    if detail.conversation and detail.conversation.waits:
+        from pkn_cli.output.meaning import offer_for_question
+
+        offer_for_question(app, detail.id)
     if detail.unconfirmed_since is not None:
         app.note(f"last confirmed {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
     if source:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import sys
 import time
+from contextlib import suppress
 
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
-from pkn_protocol.control.meaning import MODEL_BYTES, OFF, MeaningState
+from pkn_cli.output.terminal import is_terminal
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF, OFFER_MODEL, MeaningState, ModelOfferRequest
 from pkn_protocol.control.status import STATUS
 
 _POLL_SECONDS = 0.2
@@ -20,6 +24,19 @@ def offer() -> str:
         f"to find texts that use other words: {typed('config set meaning english')} "
         f"(downloads {size(MODEL_BYTES['english'])}; multilingual: {size(MODEL_BYTES['multilingual'])})"
     )
+
+
+def offer_for_question(app: App, question: str) -> None:
+    """Offer the English model, if this home was never offered it. A script does not use up the offer."""
+    if app.json or not is_terminal(sys.stderr):
+        return
+    # An older daemon has no such route.
+    with suppress(Failure):
+        if app.client.call(OFFER_MODEL, ModelOfferRequest(question)).due:
+            app.note(
+                f"for better guesses at who may know, and answers in other words: "
+                f"{typed('config set meaning english')} (downloads {size(MODEL_BYTES['english'])})"
+            )
 
 
 def state_line(state: MeaningState | None) -> str:

@@ -70,7 +70,7 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         yield harmless(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
     for note in passing.notes:
         way = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
-        yield harmless(f'your note "{note.title}" may answer it{way if passing.takes_notes else ""}')
+        yield harmless(f'a guess: your note "{note.title}" may answer it{way if passing.takes_notes else ""}')
     if passing.recipients:
         yield harmless(f"you passed it on to {', '.join(passing.recipients)}")
     elif passing.allowed and own:
@@ -84,7 +84,7 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         else:
             way = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', to)}"
         why = "".join(f' (wrote "{note.title}")' for note in passing.because if note.author == person.author)
-        yield harmless(f"{name} may know{why}; {way}")
+        yield harmless(f"a guess: {name} may know{why}; {way}")
     if passing.disclosure and not passing.recipients:
         yield harmless(passing.disclosure)
 

@@ -8,6 +8,7 @@ from pknd.base.tasks import Loop
 from pknd.finding.copies.go_between import GoBetween
 from pknd.finding.copies.service import Copies
 from pknd.finding.news.gatherer import Gatherer
+from pknd.finding.news.second_look import SecondLook
 from pknd.finding.news.service import NewsFeed
 from pknd.finding.news.watching import Watching
 from pknd.finding.questions.enclosures import Enclosures
@@ -20,6 +21,7 @@ from pknd.finding.questions.service import Referrals
 from pknd.finding.search.discovering import Discovering
 from pknd.finding.search.matching.matcher import Matchers
 from pknd.finding.search.matching.reading import TextReader
+from pknd.finding.search.meaning.offer import Offers
 from pknd.finding.search.meaning.service import Meaning
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.responder import Responder
@@ -54,6 +56,7 @@ class FindingWing:
         matchers = Matchers(lambda: fetcher.withheld.records)
         responder = Responder(env, people, forwarder, sync, matchers)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
+        self.model_offers = Offers(env.store, meaning)
         self.queries = Queries(
             env,
             config,
@@ -71,6 +74,7 @@ class FindingWing:
             env, config, people, holders, meaning, copies.results, matchers
         )
         gatherer = Gatherer(env, people, holders, discovering.may_know, matchers)
+        second_look = SecondLook(env, people, meaning, gatherer, discovering.may_know)
         self.watching = Watching(env, people)
         self.referrals = Referrals(env, publisher, remarks, items.contents, discovering)
         enclosures = Enclosures(env, publisher, items.contents)
@@ -101,6 +105,7 @@ class FindingWing:
             "copies": copies.run,
             "meaning": meaning.run,
             "news": gatherer.run,
+            "second look": second_look.run,
             "watching": self.watching.run,
         }
 

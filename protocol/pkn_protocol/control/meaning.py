@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.control.routes import Route
 from pkn_protocol.values import dataclass
 
 OFF = "off"
@@ -20,3 +21,22 @@ class MeaningState:
     ready: bool = False
     downloaded: int | None = None
     problem: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ModelOfferRequest:
+    """`item` is a question that the user has just asked or read."""
+
+    item: str
+    stays: bool = False
+    """The offer is due again for this question, until the user answers it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ModelOffer:
+    """`due`: the model `english` is off, would help with this question, and was never offered before."""
+
+    due: bool
+
+
+OFFER_MODEL = Route("POST /v1/meaning/offer", ModelOfferRequest, ModelOffer, "Take the offer of the model")

@@ -192,6 +192,8 @@ class QueryResult:
     askable: tuple[str, ...] = ()
     """In a final result, the audiences in which a question would have readers: `trusted`, teams, and
     people with whom the user is connected."""
+    ordering: bool = False
+    """All hits are here, in their order by words. The next result orders the far ones by meaning."""
 
     def reach(self) -> list[str]:
         """Say who was asked, in clauses."""

@@ -21,9 +21,30 @@ ASKED = 10
 """Number of top experts who see a question in their news."""
 LEAST_SHARE = 0.25
 """Least score relative to the best expert, so that a passing mention does not count."""
-_LEAST_WORDS, _LEAST_COVER, _LEAST_OF_BEST = 3, 0.5, 0.8
-"""The threshold for a note that may answer. `bench.may_know` measures it."""
+_LEAST_WORDS, _LEAST_COVER = 3, 0.5
+"""The threshold for a question that is like another."""
+MIN_SHARED_WORDS = 2
+"""A note that may answer by its words has so many of the question's, or all of fewer."""
+_TITLE_WEIGHT = 0.7
+_RELEVANCE_WEIGHT = 0.3
 _T = TypeVar("_T")
+
+
+@value_class
+class Threshold:
+    """The score that a note needs to be suggested, and its share of the best note's score."""
+
+    score: float
+    share_of_best: float
+
+
+BY_WORDS = Threshold(0.87, 0.85)
+BY_MEANING = Threshold(0.76, 0.95)
+"""`bench.may_know` measures both thresholds."""
+SUGGESTION_LANGUAGE = "en"
+"""`BY_MEANING` holds for texts in this language and the model `english`. Others gained no precision."""
+MIN_RELEVANCE = BY_WORDS.score - _TITLE_WEIGHT
+"""Below it, not even a title with all words reaches the threshold."""
 
 
 @value_class
@@ -57,6 +78,19 @@ def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) 
     return any(one.author == reader and one.score >= LEAST_SHARE * others[0].score for one in others)
 
 
+def score_by_words(relevance: float, title_share: float) -> float:
+    """Score a note for a question. `relevance` is its BM25 score over the sum of the terms' weights.
+
+    `title_share` is the share of these weights that its title has.
+    """
+    return relevance + _TITLE_WEIGHT * title_share
+
+
+def score_by_meaning(cosine: float, relevance: float) -> float:
+    """Score a note for a question by the best cosine of its vectors, and by its words."""
+    return cosine + _RELEVANCE_WEIGHT * relevance
+
+
 def covering_notes(weights: Sequence[float], having: Sequence[NDArray[np.uint32]]) -> set[int]:
     """Pick the notes that have enough of a question's words, given each word's weight and notes.
 
@@ -67,10 +101,10 @@ def covering_notes(weights: Sequence[float], having: Sequence[NDArray[np.uint32]
     return set(notes[(counts >= min(_LEAST_WORDS, len(weights))) & (cover >= _LEAST_COVER)].tolist())
 
 
-def near_best(scored: Iterable[tuple[_T, float]]) -> Iterator[_T]:
+def near_best(scored: Iterable[tuple[_T, float]], share: float = BY_WORDS.share_of_best) -> Iterator[_T]:
     """Yield the notes whose score is close to the first one's. `scored` is best first."""
     best = 0.0
     for note, score in scored:
-        if score < _LEAST_OF_BEST * (best := max(best, score)):
+        if score < share * (best := max(best, score)):
             return
         yield note

@@ -13,6 +13,8 @@ SURE_PLACE = 3
 share a word such as "get"."""
 LEAST_COSINE = 0.4
 """For an item without any word of the query."""
+FAR_HITS = 30
+"""Far results whose titles and excerpts the asker embeds for one question. They take about a second."""
 
 
 def is_question(text: str) -> bool:

@@ -150,7 +150,7 @@ def test_a_question_is_news_to_who_knows_about_it_and_trusts_the_asker(tmp_path:
         assert ann.titles("flour", "--local") == ["Bread"]
         asked = ann.run("ask", "How does a keel make a righting moment?")
         assert asked.returncode == 0, asked.stderr
-        assert "question" in asked.stdout and "may know the answer: Ben;" in asked.stderr
+        assert "question" in asked.stdout and 'may know the answer: Ben (wrote "' in asked.stderr
         settle()
         assert any(line["reason"] == "question" for line in peek(ben))
         assert any(line["item"]["kind"] == "question" for line in peek(cat))

@@ -29,6 +29,7 @@ from pkn_protocol.control import (
     invitations,
     items,
     mailboxes,
+    meaning,
     news,
     pages,
     people,
@@ -269,6 +270,7 @@ def _finding(router: Router, to: Services) -> None:
     bind(query.QUERY, to.finding.queries.query)
     router.bind_any(discovering.WHO, to.finding.discovering.who, whole=False)
     router.bind_any(discovering.SOLVED_LIKE, to.finding.discovering.solved_like, whole=False)
+    bind(meaning.OFFER_MODEL, to.finding.model_offers.take)
     bind(discovering.RELATED, lambda ref, asked: to.finding.discovering.related(ref, limit=asked.limit))
     bind(
         news.NEWS,

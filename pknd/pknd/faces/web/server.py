@@ -36,7 +36,7 @@ from pknd.faces.web.pages import (
     versions,
 )
 from pknd.faces.web.phone import settings as phone_settings
-from pknd.faces.web.questions import asking, enclosures, listing
+from pknd.faces.web.questions import asking, enclosures, listing, model_offer
 from pknd.faces.web.search import searching, typing_help
 from pknd.faces.web.sent_forms import SentForms
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
@@ -91,6 +91,7 @@ def all_routes() -> list[web.RouteDef]:
         notifications,
         asking,
         listing,
+        model_offer,
         typing_help,
         searching,
         reading,

@@ -20,9 +20,11 @@ from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
-from pknd.finding.search.matching.answering import answering_notes, shows_knowledge, solved_like
+from pkn_protocol.text.languages import guess_language
+from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, Matchers
+from pknd.finding.search.matching.may_answer import answering_notes, solved_like
 from pknd.finding.search.matching.query_filters import interpret_request
 from pknd.finding.search.matching.texts import Texts, once_read
 from pknd.finding.search.matching.understanding import Understood
@@ -76,7 +78,11 @@ class Discovering:
         Raises:
             DomainError: the query cannot be parsed.
         """
-        question, problem = (None, "") if request.question else await self._meaning.question(request.query)
+        if request.question:
+            lang = guess_language(request.query, self._config.config.lang)
+            question, problem = await self._meaning.typed_question(request.query, lang), ""
+        else:
+            question, problem = await self._meaning.question(request.query)
         view, holders = self._people.view, self._holders()
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
@@ -92,6 +98,7 @@ class Discovering:
                     lang,
                     wanted,
                     lambda note: bool(people & _writers(db, note, view)),
+                    question,
                 )
                 return hits, ()
             # A correction may be a word of a private note.
@@ -184,6 +191,8 @@ class Discovering:
         ranked = _rank_people(db, self._like(self._matcher(db, view), question, MATCHES), view)
         if may_know(ranked, view.me, record.author):
             return True
+        if self._meaning_of(db, question) and self.answering(db, question, own=True):
+            return True
         # A friend of a friend may trouble only the experts themselves.
         return (
             is_close and may_pass_on(record, record.author) and bool(self.answering(db, question, own=False))
@@ -210,9 +219,18 @@ class Discovering:
             return []
         wanted = Filter(now=self._env.now(), author=view.me if own else None, feeds=False, once=True)
         hits = answering_notes(
-            db, self._index(db), item.title, analysed_as(item), wanted, lambda note: bool(version_of(note))
+            db,
+            self._index(db),
+            item.title,
+            analysed_as(item),
+            wanted,
+            lambda note: bool(version_of(note)),
+            self._meaning_of(db, question),
         )
         return [version for hit in hits if (version := version_of(hit.held))]
+
+    def _meaning_of(self, db: sqlite3.Connection, question: Held) -> Question | None:
+        return self._meaning.stored_question(db, question.rowid, analysed_as(body_of(question.record)))
 
     def _index(self, db: sqlite3.Connection) -> IndexReader:
         return self._matchers.without_leads.index(db, self._people.view)

@@ -15,6 +15,8 @@ from pkn_protocol.search.query import Term, excluded_parts, parse_query, sent_pa
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.base.services import QueryUpdate
+from pknd.finding.search.far_order import FarOrder, Ordering, PausedQueries, hits_wanted
+from pknd.finding.search.matching.accents import with_any_accents
 from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import told_statistics
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, Matchers
@@ -79,13 +81,15 @@ class Queries:
         self._incoming = PeerAnswers(env, config, people, fetcher.withheld)
         self._silences = silences
         self._recent = recent
+        self._paused = PausedQueries(env.monotonic)
 
-    async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
-        """Yield the local result, then an update whenever peers change the top hits. The last is final."""
+    async def query(
+        self, request: QueryRequest, ordering: Ordering = Ordering.NOW
+    ) -> AsyncGenerator[QueryUpdate, None]:
+        """Yield the local result, then an update whenever the top hits change. The last is final."""
         is_default = request.timeout_ms == DEFAULT_TIMEOUT_MS and not request.patient
-        async with aclosing(
-            with_second_try(request, partial(self._ask_once, is_default=is_default))
-        ) as updates:
+        ask = partial(self._ask_once, is_default=is_default, ordering=ordering)
+        async with aclosing(with_second_try(request, ask)) as updates:
             async for update in updates:
                 yield update
 
@@ -102,8 +106,11 @@ class Queries:
         return Recipients(self._people.view, self._sync, self._network.connections.values(), scope, circle)
 
     async def _ask_once(
-        self, request: QueryRequest, *, is_default: bool
+        self, request: QueryRequest, *, is_default: bool, ordering: Ordering
     ) -> AsyncGenerator[QueryUpdate, None]:
+        if ordering is Ordering.RESUME and (resume := self._paused.of(request)):
+            yield QueryUpdate(await resume(), final=True)
+            return
         began, recipients = self._env.monotonic(), self.recipients(request.scope, request.circle)
         state, first = await self._local(request, alone=not (peers := recipients.peers))
         fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()}, recipients.budget)
@@ -115,7 +122,13 @@ class Queries:
             # In an order that does not say who asks.
             seen = tuple(sorted(seen_hash(one, query_id) for one in (self._env.keys.device, *peers)))
             message = partial(
-                ask_message, *state.sent, state.wanted, query_id=query_id, seen=seen, timeout_ms=patience_ms
+                ask_message,
+                *state.sent,
+                state.wanted,
+                query_id=query_id,
+                seen=seen,
+                timeout_ms=patience_ms,
+                limit=hits_wanted(state.question, request.limit),
             )
             # From here, since loading a model must not use up the time of the peers.
             asked_ms, is_changed = self._env.monotonic() * 1000, True
@@ -135,11 +148,27 @@ class Queries:
                     effects = await self._next(fan, state, round_, asked_ms + wait_ms)
         if (state.understood.corrected or any(state.claims.values())) and round_.parts:
             state = await self._without_wrong_corrections(request, state, round_)
-        last = await result(state, None if peers else first, final=True, complete=round_.is_complete)
-        last = replace(last, askable=recipients.askable())
-        yield QueryUpdate(
-            last if request.scope is Scope.LOCAL else recipients.report(last, round_), final=True
-        )
+        far = FarOrder(self._meaning, state, self._people.view)
+
+        async def last(shown: Shown | None) -> QueryResult:
+            found = await result(state, shown, final=True, complete=round_.is_complete)
+            found = replace(found, askable=recipients.askable())
+            return found if request.scope is Scope.LOCAL else recipients.report(found, round_)
+
+        async def by_meaning() -> QueryResult:
+            await far.apply(self._env.store)
+            return await last(None)
+
+        if peers:
+            first = None
+        if far.takes_time:
+            by_words = replace(await last(first), ordering=True)
+            if ordering is Ordering.LATER:
+                self._paused.keep(request, by_meaning)
+                yield QueryUpdate(by_words, final=True)
+                return
+            yield QueryUpdate(by_words, final=False)
+        yield QueryUpdate(await (by_meaning() if far.is_due else last(first)), final=True)
 
     async def _without_wrong_corrections(
         self, request: QueryRequest, state: Findings, round_: Round
@@ -173,7 +202,7 @@ class Queries:
             if question is None
             else _SPARE_BY_MEANING
         )
-        limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + spare)
+        limit = hits_wanted(question, min(request.limit * _MORE_THAN_SHOWN, request.limit + spare))
 
         def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
             return len(groups) >= request.limit or len(found.held) < limit or limit >= MAX_MATCHES
@@ -277,6 +306,7 @@ def _prepare_for_peers(found: Findings, matcher: Matcher, *, as_typed: bool) -> 
     """Stem the words in all languages of sketches, and without this computer's expansions."""
     query, plain = found.query, parse_query(found.query.text, STEMMERS)
     found.sent = sent_part(plain, told_statistics(matcher.db, plain, matcher.index, matcher.left_out))
+    plain = with_any_accents(plain, STEMMERS, None)
     terms = tuple(
         Term(own.word, own.stems | more.stems, (own.local - more.stems) | more.local)
         for own, more in zip(query.terms, plain.terms, strict=True)

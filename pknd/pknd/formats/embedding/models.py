@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Iterable
 from pathlib import Path
 
 from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, digest_of
 
 LENGTH, POOLING = "sentence_bert_config.json", "1_Pooling/config.json"
 """These two may be missing."""
+_FILES = (CONFIG, TOKENIZER, WEIGHTS, LENGTH, POOLING)
 _MEAN_POOLING = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
 PUBLISHED = {
     "english": Published(
@@ -41,5 +43,14 @@ def fingerprint(folder: Path) -> str:
     for name in (CONFIG, TOKENIZER, WEIGHTS):
         if not (folder / name).is_file():
             raise ModelError(f"{folder} has no {name}")
-    paths = [folder / name for name in (CONFIG, TOKENIZER, WEIGHTS, LENGTH, POOLING)]
-    return hashlib.sha256(" ".join(digest_of(path) for path in paths if path.is_file()).encode()).hexdigest()
+    paths = [folder / name for name in _FILES]
+    return _combined(digest_of(path) for path in paths if path.is_file())
+
+
+def is_english(fingerprint: str) -> bool:
+    """Tell whether a model is the one called `english`, downloaded or copied into a folder."""
+    return fingerprint == _combined(PUBLISHED["english"].digests[name] for name in _FILES)
+
+
+def _combined(digests: Iterable[str]) -> str:
+    return hashlib.sha256(" ".join(digests).encode()).hexdigest()

@@ -75,6 +75,8 @@ class Topic(IntEnum):
     """A connected peer has shown its clock."""
     WRITING = auto()
     """A person has opened or closed the editor of a circle's page."""
+    EMBEDDED = auto()
+    """The model has given all documents their vectors."""
     PORT = auto()
     """The router has opened or closed the port."""
     SYNC = auto()

@@ -127,6 +127,7 @@ COPY_NAME = Setting("copy-name:", BYTES)  # by item and original: the name of th
 ENCLOSED = Setting("enclosed:", BYTES)  # by an own enclosure whose comment was here: that comment's item
 SKIPPED = Setting("skipped:", _flag(b"1"))  # by question: the user has said "Not me"
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
+MODEL_OFFERED = Setting("model-offered", BYTES)  # the question whose page has the offer; empty: it is over
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 
 # Files

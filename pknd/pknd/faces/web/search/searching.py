@@ -35,6 +35,7 @@ from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import telling_tags
 from pknd.faces.web.face import FACE, IN_PLACE, Face, field, go_to, number
 from pknd.faces.web.search.typing_help import ends_unfinished
+from pknd.finding.search.far_order import Ordering
 from pknd.finding.search.second_try import final_result
 from pknd.storage.store.records.places import name_order
 from pknd.storage.store.records.trees import Folder
@@ -189,7 +190,8 @@ async def _search(request: web.Request) -> web.StreamResponse:
             folder=wanted.folder,
             sections=True,
         )
-        search = partial(_results, face, typed=request.query["q"], is_live=is_live)
+        answer = partial(_answer, face, _ordering(request, is_browser=is_browser))
+        search = partial(_results, face, answer, typed=request.query["q"], is_live=is_live)
         result = await (_texts(search, ask) if wanted.kind == _TEXT else search(ask))
         if wanted.kind is None and wanted.limit == _HITS:
             result, has_more = await _with_few_pictures(search, ask, result)
@@ -235,6 +237,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         is_asking=is_asking,
         longer=2 * wait_ms // 1000,
         waiting=lambda how: str(request.rel_url.update_query(wait=how)),
+        ordered=str(request.rel_url.update_query(order="meaning")),
         cursor=None if listed is None else listed.cursor,
         about=_shares(tag for one in found for tag in telling_tags(one.tags, getattr(one, "folder", ""))),
         by=near.me if wanted.by == "me" else near[wanted.by or ""],
@@ -300,18 +303,27 @@ async def _forget(request: web.Request) -> web.StreamResponse:
     return go_to("/watched")
 
 
-async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:
+def _ordering(request: web.Request, *, is_browser: bool) -> Ordering:
+    """A browser gets the order by words first, and its script then asks for the order by meaning."""
+    if "order" in request.query:
+        return Ordering.RESUME
+    return Ordering.LATER if is_browser or "wait" in request.query else Ordering.NOW
+
+
+async def _results(
+    face: Face, answer: _Search, ask: QueryRequest, *, typed: str, is_live: bool
+) -> QueryResult:
     """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
     if ask.as_typed or not ends_unfinished(typed):
-        return await _answer(face, ask)
+        return await answer(ask)
     begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL, words_only=True)
     if is_live:
-        return await _answer(face, begun)
-    result = await _answer(face, ask)
+        return await answer(begun)
+    result = await answer(ask)
     last, mistyped = normal_form(typed.split()[-1]), {one.word for one in result.corrected}
     may_be_unfinished = mistyped == {last} if mistyped else all(hit.by_meaning for hit in result.hits)
     if may_be_unfinished and await face.finding.queries.is_beginning(last):
-        completed = await _answer(face, begun)
+        completed = await answer(begun)
         if completed.hits and not completed.corrected:
             return replace(
                 result,
@@ -320,6 +332,7 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
                 did_you_mean=completed.did_you_mean,
                 hint=completed.hint,
                 meaning_may_help=False,
+                ordering=False,
             )
     return result
 
@@ -329,7 +342,8 @@ async def _texts(search: _Search, ask: QueryRequest) -> QueryResult:
     best = max(results, key=lambda one: (bool(one.hits), not one.corrected))
     hits = [hit for one in results if one.corrected == best.corrected for hit in one.hits]
     asked = tuple(sorted({name for result in results for name in result.asked}))
-    return replace(best, asked=asked, hits=tuple(sorted(hits, key=lambda hit: -hit.score)[: ask.limit]))
+    hits = sorted(hits, key=lambda hit: -hit.score)[: ask.limit]
+    return replace(best, asked=asked, hits=tuple(hits), ordering=any(result.ordering for result in results))
 
 
 async def _with_few_pictures(
@@ -380,8 +394,8 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     return sorted(named.items(), key=lambda pair: [name_order(found[one]) for one in trail(pair[0])[1:]])
 
 
-async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
-    return await final_result(face.finding.queries.query(ask))
+async def _answer(face: Face, ordering: Ordering, ask: QueryRequest) -> QueryResult:
+    return await final_result(face.finding.queries.query(ask, ordering))
 
 
 def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:

@@ -179,7 +179,10 @@ async def _meaning(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     status = await face.services.status.status()
     search = request.query.get("search", "")
-    return face.render(request, "meaning.html", meaning=status.meaning, search=search, sizes=MODEL_BYTES)
+    question = request.query.get("question", "")
+    return face.render(
+        request, "meaning.html", meaning=status.meaning, search=search, question=question, sizes=MODEL_BYTES
+    )
 
 
 async def _change_meaning(request: web.Request) -> web.StreamResponse:

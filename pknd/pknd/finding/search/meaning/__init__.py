@@ -1,4 +1,4 @@
 """Search by meaning (embeddings), for the user's own queries.
 
-While the feature is switched off, only the module `service` of this package is imported.
+While the feature is switched off, only the modules `service` and `offer` of this package are imported.
 """

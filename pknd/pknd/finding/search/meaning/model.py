@@ -12,15 +12,23 @@ from pathlib import Path
 
 import numpy as np
 
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import least_cosine
+from pknd.base.memo import Memo
 from pknd.finding.search.meaning.ranking import Calibration, Question
-from pknd.finding.search.meaning.vectors import VectorIndex, unit
+from pknd.finding.search.meaning.vectors import Floats, VectorIndex, unit
 from pknd.formats.embedding.embedder import Embedded, Embedder
+from pknd.formats.embedding.models import is_english
 
 LOAD_SECONDS = 10.0
 """Time that a query waits for the model to load: enough for a large model on a slow disk."""
 _ANSWER_SECONDS = 3.0
 """Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
+_FAR_BATCH = 8
+_MAX_FAR_VECTORS = 2000
+"""Remembered vectors of far results: 3 MB with the named models."""
 _DECOYS = 32
 _UNRELATED = (
     "The soup needs more salt and a little pepper.",
@@ -38,11 +46,13 @@ class Model:
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self._embedder = Embedder(folder, fingerprint)
         self._fingerprint = fingerprint
+        self.is_english = is_english(fingerprint)
         # Requests take turns, so a question waits for one request of the indexer at most. In the shared
         # threads, requests to a stalled process would hold up the whole daemon.
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self._backlog: Future[None] | None = None
         """Future that completes when the worker has finished the requests that made a query time out."""
+        self._far = Memo(_MAX_FAR_VECTORS)
         self.index: VectorIndex
         self._calibration: Calibration
 
@@ -62,9 +72,28 @@ class Model:
 
     async def question(self, text: str) -> Question:
         """Embed a query. Raises TimeoutError if the model is too slow, or still busy after a timeout."""
+        [embedded] = await self._embed_promptly([["", text]])
+        return Question(text, embedded.vector, self.index, self._calibration)
+
+    def remembers(self, records: Sequence[Record]) -> bool:
+        """Tell whether `far_vectors` would need no work of the model."""
+        return all(self._far.slot(record.id).value is not None for record in records)
+
+    async def far_vectors(self, records: Sequence[Record]) -> dict[Cid, Floats]:
+        """Embed the titles and excerpts of far results, outside the index. Raises as `question` does."""
+        slots = {record.id: self._far.slot(record.id) for record in records}
+        vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
+        while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH]:
+            found = await self._embed_promptly([[item.title, item.excerpt] for item in map(body_of, batch)])
+            for record, embedded in zip(batch, found, strict=True):
+                # A copy, since the vector is a view of the whole reply.
+                vectors[record.id] = slots[record.id].keep(embedded.vector.copy())
+        return vectors
+
+    async def _embed_promptly(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
         if self._backlog is not None and not self._backlog.done():
             raise TimeoutError
-        answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, [["", text]]))
+        answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
         try:
             await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
             if not self._embedder.is_loaded:
@@ -75,7 +104,7 @@ class Model:
                 raise TimeoutError
         finally:
             answer.cancel()
-        return Question(text, answer.result()[0].vector, self.index, self._calibration)
+        return answer.result()
 
     def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
         """Make a query for similar items from a document's stored vectors, without the worker process."""
@@ -83,6 +112,11 @@ class Model:
         if vectors is None:
             return None
         return Question(None, unit(vectors.mean(axis=0)), self.index, self._calibration)
+
+    def stored_question(self, db: sqlite3.Connection, doc: int) -> Question | None:
+        """Make a query from the stored vector of a question's title and excerpt."""
+        vectors = self.index.of(db, [doc]).get(doc)
+        return None if vectors is None else Question(None, vectors[0], self.index, self._calibration)
 
     async def close(self) -> None:
         """End the process. Waiting requests fail."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
+from statistics import fmean
 
 import numpy as np
 
@@ -37,6 +38,7 @@ Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 """Function that turns (document, keyword score) pairs into hits, with phrases and trust applied."""
 _NEARLY_ALL = 0.9
 _TIE_BREAK = 1.0001
+_FARTHEST = -1.0
 _MOST_OF_QUERY = 2 / 3
 """A passage with this share of a question's words is taken to answer it."""
 
@@ -63,12 +65,16 @@ class Question:
 
     def __init__(self, text: str | None, vector: Floats, index: VectorIndex, model: Calibration) -> None:
         self._vector = vector
-        self._index = index
-        self._is_long = text is None or is_question(text)
-        self._may_be_foreign = model.multilingual and text is not None and self._is_long
+        self.index = index
+        self.is_long = text is None or is_question(text)
+        self._may_be_foreign = model.multilingual and text is not None and self.is_long
         self._floor = max(model.floor, float(vector @ model.decoy))
         self._blend: Blend | None = None
+        self._known_share = 1.0
         self._cosines: dict[int, float] = {}
+        self._far_cosines: dict[Cid, float] = {}
+        self._by_words: dict[tuple[Cid, float], float] = {}
+        """The keyword score behind each blended score. Several peers may each give a hit another one."""
         self.parts: dict[Cid, tuple[float, float]] = {}
 
     def blended(
@@ -95,23 +101,49 @@ class Question:
         added = ranker(sorted((one for one in near if one[0] not in known), key=lambda one: -one[1]))
         hits = [*hits, *(hit for hit in added if hit.confirmed and hit.held.record.author not in doubted)]
         self._measure(db, known)
-        cosines = [self._cosines[hit.held.rowid] for hit in hits if hit.held.rowid in self._cosines]
-        if not cosines:
-            return hits
-        found = sum(map(bool, statistics.frequencies))
-        # Meaning orders two hits only if both have vectors. While many lack them, it would only add noise.
+        if self._may_be_foreign:
+            self._known_share = max(1, sum(map(bool, statistics.frequencies))) / len(query.terms)
         covered = (1 + len(known & self._cosines.keys())) / (1 + len(known))
+        return self._blend_all(db, hits, covered, float(self._vector @ self.index.mean()))
+
+    def has_vector(self, held: Held) -> bool:
+        """Tell whether a hit has been compared by its stored vectors."""
+        return held.rowid in self._cosines
+
+    def blended_with_far(
+        self, db: sqlite3.Connection, hits: Sequence[LocalHit], far: Mapping[Cid, Floats | None]
+    ) -> list[LocalHit]:
+        """Rank all hits again, with the vectors of far ones. A far hit with None gains nothing by meaning."""
+        cosines = {cid: float(vector @ self._vector) for cid, vector in far.items() if vector is not None}
+        self._far_cosines = dict.fromkeys(far, _FARTHEST) | cosines
+        by_words = [
+            hit.with_score(self._by_words.get((hit.held.record.id, hit.rank.text), hit.rank.text))
+            for hit in hits
+        ]
+        covered = (1 + sum(self._cosine(hit.held) is not None for hit in hits)) / (1 + len(hits))
+        # The user's own texts may be few, or on other subjects than all these hits.
+        mean = max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
+        return self._blend_all(db, by_words, covered, mean)
+
+    def _blend_all(
+        self, db: sqlite3.Connection, hits: Sequence[LocalHit], covered: float, mean_cosine: float
+    ) -> list[LocalHit]:
+        """Set the scales of the query and rank by them. `covered` is the share of hits that have vectors."""
+        cosines = [cosine for hit in hits if (cosine := self._cosine(hit.held)) is not None]
+        if not cosines:
+            return [*hits]
         self._blend = Blend(
-            (QUESTION_WEIGHT if self._is_long else KEYWORD_WEIGHT) * covered**2,
+            # Meaning orders two hits only if both have vectors. While many lack them, it only adds noise.
+            (QUESTION_WEIGHT if self.is_long else KEYWORD_WEIGHT) * covered**2,
             # Not the greatest text score, which a stranger's list of words could set.
             max(hits, key=lambda hit: hit.rank.score).rank.text or 1.0,
             # In a home about one subject, an item below the mean may still answer.
-            min(float(self._vector @ self._index.mean()), self._floor),
+            min(mean_cosine, self._floor),
             max(cosines),
-            max(1, found) / len(query.terms) if self._may_be_foreign else 1.0,
+            self._known_share,
         )
         ranked = [replace(hit, rank=self._ranked(db, hit.held, hit.rank)) for hit in hits]
-        if self._is_long and covered >= _NEARLY_ALL and max(cosines) >= self._floor:
+        if self.is_long and covered >= _NEARLY_ALL and max(cosines) >= self._floor:
             self._lift_nearest(ranked)
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
@@ -119,9 +151,16 @@ class Question:
         """Combine an item's keyword score `words` with its score for meaning. Call `blended` first."""
         if self._blend is None:
             return words
-        self._measure(db, [held.rowid])
-        self.parts[held.record.id] = parts = self._blend.parts(words, self._cosines.get(held.rowid))
+        if held.rowid:
+            self._measure(db, [held.rowid])
+        self.parts[held.record.id] = parts = self._blend.parts(words, self._cosine(held))
+        self._by_words[held.record.id, sum(parts)] = words
         return sum(parts)
+
+    def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
+        """Return the cosines of the nearest documents, and of those `docs` that have vectors."""
+        self._measure(db, {*docs, *next(self.index.nearest(db, self._vector))})
+        return self._cosines
 
     def is_sole_reason(self, cid: Cid) -> bool:
         return cid in self.parts and not self.parts[cid][0]
@@ -138,7 +177,7 @@ class Question:
         """
         if by_words is not None:
             marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
-            if query.phrases or not self._is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
+            if query.phrases or not self.is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
                 return by_words
         item, starts = held.record.body, self._up_to_best_sentence(db, held.rowid)
         if not starts or not isinstance(item, Item) or (text := text_of(db, held)) is None:
@@ -151,7 +190,7 @@ class Question:
 
         Return the text offsets of that passage's sentences, from the first up to and including this one.
         """
-        vectors, width = self._index.of(db, [doc]).get(doc), self._index.width
+        vectors, width = self.index.of(db, [doc]).get(doc), self.index.width
         if vectors is None or len(vectors) < 2:
             return []
         rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_type(width))
@@ -165,13 +204,18 @@ class Question:
         Low trust in its author can still rank it lower.
         """
         hits.sort(key=lambda hit: -hit.rank.score)
-        place = max(range(len(hits)), key=lambda at: self._cosines.get(hits[at].held.rowid, -1.0))
+        place = max(range(len(hits)), key=lambda at: self._cosine(hits[at].held) or _FARTHEST)
         if place >= SURE_PLACE:
             hit, (above, below) = hits[place], hits[SURE_PLACE - 2 : SURE_PLACE]
             text = max(hit.rank.text, (above.rank.text + below.rank.text) / 2 * _TIE_BREAK)
-            words, _ = self.parts[hit.held.record.id]
-            self.parts[hit.held.record.id] = words, text - words
+            cid = hit.held.record.id
+            words, _ = self.parts[cid]
+            self.parts[cid] = words, text - words
+            self._by_words[cid, text] = self._by_words[cid, hit.rank.text]
             hits[place] = replace(hit, rank=hit.rank.with_text(text))
+
+    def _cosine(self, held: Held) -> float | None:
+        return self._cosines.get(held.rowid, self._far_cosines.get(held.record.id))
 
     def _ranked(self, db: sqlite3.Connection, held: Held, rank: Rank) -> Rank:
         return rank.with_text(self.text_score(db, held, rank.text))
@@ -181,7 +225,7 @@ class Question:
     ) -> list[tuple[int, float]]:
         """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
         found: dict[int, float] = {}
-        for docs in self._index.nearest(db, self._vector):
+        for docs in self.index.nearest(db, self._vector):
             words = matches.scores_of(admitted(db, docs, wanted))
             self._measure(db, words)
             found |= {doc: score for doc, score in words.items() if doc in self._cosines}
@@ -193,5 +237,5 @@ class Question:
     def _measure(self, db: sqlite3.Connection, docs: Collection[int]) -> None:
         """Cache each document's highest cosine similarity to the query. Skip documents without vectors."""
         if new := [doc for doc in docs if doc not in self._cosines]:
-            for doc, vectors in self._index.of(db, new).items():
+            for doc, vectors in self.index.of(db, new).items():
                 self._cosines[doc] = max((vectors @ self._vector).tolist())

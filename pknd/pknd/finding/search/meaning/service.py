@@ -3,27 +3,35 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control.meaning import OFF, MeaningState
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.experts import SUGGESTION_LANGUAGE
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import MOST_CHARS, BadQuery, wanted_text
+from pkn_protocol.text.languages import primary
 from pknd.base.tasks import Tasks, kept_up
 from pknd.base.wakeup import Wakeup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import collection
+from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
+    from pknd.finding.search.meaning.model import Model
     from pknd.finding.search.meaning.ranking import Question
     from pknd.finding.search.meaning.session import Session
+    from pknd.finding.search.meaning.vectors import Floats
 
+_CHANGED = "the model has changed"
 _ROOM_SHARE = 0.98
 """Embedding stops at this share of `max_disk`, so that vectors never cause items' contents to be evicted."""
 
@@ -58,6 +66,9 @@ class Meaning:
             try:
                 if not self.is_off:
                     tasks.begin(kept_up("meaning", self._new_session().run))
+                    # A user who turns it off again needs no offer.
+                    if await self._store.read(MODEL_OFFERED.get) != b"":
+                        await self._store.write(partial(MODEL_OFFERED.put, value=b""))
                 elif await self._store.read(embeddings.model_of):
                     await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
                 await self._changed.wait()
@@ -97,6 +108,41 @@ class Meaning:
         """Make a query for items similar to the stored `doc`. Return None without a model or vectors."""
         model = None if (session := self._session) is None else session.model
         return None if model is None else model.like(db, doc)
+
+    def remembers(self, records: Sequence[Record]) -> bool:
+        """Tell whether these far results are embedded already."""
+        model = None if self._session is None else self._session.model
+        return model is not None and model.remembers(records)
+
+    async def far_vectors(self, question: Question, records: Sequence[Record]) -> dict[Cid, Floats] | str:
+        """Embed far results with the model of `question`, or return the reason why that failed."""
+
+        async def embed(model: Model) -> dict[Cid, Floats] | str:
+            return await model.far_vectors(records) if model.index is question.index else _CHANGED
+
+        return _CHANGED if self._session is None else await self._session.with_model(embed)
+
+    async def typed_question(self, title: str, lang: str) -> Question | None:
+        """Embed a question for suggestions. Return None if the rule by words has to serve."""
+        session = self._session
+        if session is None or self._model_for(lang) is None:
+            return None
+        found = await session.question(title[:MOST_CHARS])
+        return None if isinstance(found, str) else found
+
+    def stored_question(self, db: sqlite3.Connection, doc: int, lang: str) -> Question | None:
+        """Do the same for a stored question, once its vector is ready."""
+        model = self._model_for(lang)
+        return None if model is None else model.stored_question(db, doc)
+
+    @property
+    def helps_suggestions(self) -> bool:
+        return self._model_for(SUGGESTION_LANGUAGE) is not None
+
+    def _model_for(self, lang: str) -> Model | None:
+        model = None if self._session is None else self._session.model
+        is_measured = model is not None and model.is_english and primary(lang) == SUGGESTION_LANGUAGE
+        return model if is_measured else None
 
     async def state(self) -> MeaningState:
         setting, session = self._config.config.meaning, self._session

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
@@ -19,6 +20,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
 
+T = TypeVar("T")
 _FIRST_PAUSE_SECONDS, _LAST_PAUSE_SECONDS = 10.0, 24 * 3600.0
 """Pauses after failures grow fourfold, since each try may download the whole model."""
 _ROOM_SECONDS = 60.0
@@ -64,13 +66,17 @@ class Session:
 
     async def question(self, text: str) -> Question | str:
         """Embed a query, or return a message that says why that is not possible."""
+        return await self.with_model(lambda model: model.question(text))
+
+    async def with_model(self, work: Callable[[Model], Awaitable[T]]) -> T | str:
+        """Let the model do a query's work, or return a message that says why that is not possible."""
         try:
             if await self._is_back_soon():
                 async with asyncio.timeout(LOAD_SECONDS):
                     await self._settled.wait()
             if self.model is None:
                 return self.problem or "the model is not ready yet"
-            return await self.model.question(text)
+            return await work(self.model)
         except TimeoutError:
             self._settled.set()
             return "the model did not answer in time"
@@ -117,6 +123,7 @@ class Session:
             await asyncio.to_thread(self._store.read_now, model.index.refresh)
             if not await self._store.read(embeddings.has_waiting):
                 self.problem, self._pause = None, _FIRST_PAUSE_SECONDS
+                self._store.changes.tell(Topic.EMBEDDED)
                 await self._work.wait()
             elif await self._has_room():
                 self.problem = None

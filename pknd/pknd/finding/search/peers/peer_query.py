@@ -68,6 +68,7 @@ def ask_message(
     query_id: bytes,
     seen: tuple[bytes, ...],
     timeout_ms: int,
+    limit: int,
 ) -> m.Ask:
     frequencies = statistics.frequencies
     return m.Ask(
@@ -82,7 +83,7 @@ def ask_message(
         excluded_phrases=query.excluded_phrases,
         documents=statistics.documents,
         mean_length=int(statistics.mean_length),
-        limit=request.limit,
+        limit=limit,
         nodes=budget.nodes,
         most_bytes=budget.bytes,
         hops=budget.hops,

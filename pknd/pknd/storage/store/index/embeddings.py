@@ -103,6 +103,11 @@ def sentences_of(db: sqlite3.Connection, doc: int) -> bytes:
     return b"" if row is None else bytes(row[0])
 
 
+def last_written(db: sqlite3.Connection) -> int:
+    """Return the `seq` of the newest vectors, or 0."""
+    return int(db.execute("SELECT coalesce(max(seq), 0) FROM embedding").fetchone()[0])
+
+
 def vectors_after(db: sqlite3.Connection, seq: int, limit: int) -> list[tuple[int, int, bytes]]:
     """Return (seq, document, vectors) in the order of writing."""
     statement = "SELECT seq, doc, vectors FROM embedding WHERE seq > ? ORDER BY seq LIMIT ?"

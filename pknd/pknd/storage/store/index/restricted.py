@@ -12,6 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.text.accents import respellings
 from pkn_protocol.text.inflection import word_stems
 from pknd.storage.store.index import recent, term_vectors, vocabulary
 from pknd.storage.store.index.index import IndexReader, Totals
@@ -188,7 +189,11 @@ def _recounted(index: IndexReader, stems: Words, counts: NDArray[np.int64]) -> N
 def _present(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -> Iterator[str]:
     langs = {*index.languages(), "en"}
     for start in range(0, len(words), _WORDS_AT_ONCE):
-        stems = {word: word_stems(word, langs) for word in words[start : start + _WORDS_AT_ONCE]}
+        # The listed words have lost their accents.
+        stems = {
+            word: word_stems(word, langs).union(spelling.stem for spelling in respellings(word, langs))
+            for word in words[start : start + _WORDS_AT_ONCE]
+        }
         index.look_up(chain.from_iterable(stems.values()))
         yield from (word for word in stems if vocabulary.has_word(db, index.documents(stems[word]), word))
 

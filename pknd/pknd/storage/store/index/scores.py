@@ -87,7 +87,7 @@ class _Candidates:
 class Matches:
     """Lazy iterator over the documents that match a query, best first.
 
-    Pass `index` to reuse a reader of the same snapshot.
+    Pass `index` to reuse a reader of the same snapshot. A `plain` score is BM25 without names and headings.
     """
 
     def __init__(
@@ -96,8 +96,11 @@ class Matches:
         query: Query,
         statistics: Statistics,
         index: IndexReader | None = None,
+        *,
+        plain: bool = False,
     ) -> None:
         self._db = db
+        self._is_plain = plain
         self._index = IndexReader(db) if index is None else index
         self._query = query
         self._index.look_up(query.keys)
@@ -113,7 +116,8 @@ class Matches:
         self._touched: list[Words] = []
         """Documents with a score, each once, and their length codes."""
         self._codes: list[Codes] = []
-        self._begin_with_names()
+        if not plain:
+            self._begin_with_names()
         self._leave_out()
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
@@ -143,7 +147,7 @@ class Matches:
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
         for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
-            if any(map(self._index.list_of, keys)):
+            if not self._is_plain and any(map(self._index.list_of, keys)):
                 weights[keys] += HEADING_SHARE * weight
         gains = _gains(statistics.mean_length)
         ordered = sorted(weights.items(), key=lambda one: -one[1])

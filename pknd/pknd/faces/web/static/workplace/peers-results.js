@@ -1,17 +1,77 @@
-// A search shows this computer's results at once. Those of other people join them here.
+// A search shows this computer's results at once. Those of other people join them here, and last comes
+// their order by meaning. A list that the user is pointing at stays as it is.
 import { patch } from "./navigation.js";
 import { onView } from "./view.js";
 
+const LIST = "#outcome section > ol";
+const NEXT_STEP = "a#asking, a#ordering";
+
 onView(async (signal) => {
-  const link = document.querySelector("#asking");
-  if (!(link instanceof HTMLAnchorElement)) return;
-  const html = await fetch(link.href, { signal })
-    .then((answer) => (answer.ok ? answer.text() : ""))
-    .catch(() => "");
-  if (signal.aborted) return;
-  const view = new DOMParser().parseFromString(html, "text/html");
-  // The filters stay as they are, since the user may be choosing one.
-  const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
-  if (old && fresh) patch(old, fresh);
-  else link.textContent = "pkn gave no answer. Search the other computers again.";
+  const reading = watchReading(signal);
+  let link = document.querySelector(NEXT_STEP);
+  while (link instanceof HTMLAnchorElement) {
+    const html = await fetch(link.href, { signal })
+      .then((answer) => (answer.ok ? answer.text() : ""))
+      .catch(() => "");
+    if (signal.aborted) return;
+    const view = new DOMParser().parseFromString(html, "text/html");
+    // The filters stay as they are, since the user may be choosing one.
+    const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
+    if (!(old && fresh)) {
+      link.textContent = "pkn gave no answer. Search the other computers again.";
+      return;
+    }
+    if (reading.isBusy() && addresses(document) !== addresses(view)) {
+      link.textContent = link.id === "asking" ? "Show what has arrived" : "Show the new order";
+      await reading.released(link);
+    }
+    patch(old, fresh);
+    link = document.querySelector(NEXT_STEP);
+  }
 });
+
+/** @param {Document} page */
+function addresses(page) {
+  return [...page.querySelectorAll(`${LIST} a`)].map((link) => link.getAttribute("href")).join();
+}
+
+/** @param {EventTarget | null} target */
+function isInList(target) {
+  return target instanceof Element && target.closest(LIST) !== null;
+}
+
+/**
+ * Follow whether the user is about to choose a result. A pointer that merely rests there does not count.
+ * @param {AbortSignal} signal
+ */
+function watchReading(signal) {
+  let isPointing = false;
+  let onRelease = () => {};
+  const isBusy = () => isPointing || isInList(document.activeElement);
+  const follow = (/** @type {PointerEvent} */ event) => {
+    isPointing = isInList(event.target);
+    // A finger's next tap may land anywhere, so it waits for the link.
+    if (event.type === "pointermove" && event.pointerType === "mouse" && !isBusy()) onRelease();
+  };
+  document.addEventListener("pointermove", follow, { signal });
+  document.addEventListener("pointerdown", follow, { signal });
+
+  /**
+   * Wait until the mouse leaves the list, or the user presses a link.
+   * @param {HTMLAnchorElement} link
+   * @returns {Promise<void>}
+   */
+  const released = (link) =>
+    new Promise((resolve) => {
+      const pressed = (/** @type {Event} */ event) => {
+        event.preventDefault();
+        onRelease();
+      };
+      link.addEventListener("click", pressed, { signal });
+      onRelease = () => {
+        link.removeEventListener("click", pressed);
+        resolve();
+      };
+    });
+  return { isBusy, released };
+}

@@ -1,0 +1,37 @@
+"""The offer of search by meaning on a question's page, and the user's answer."""
+
+from __future__ import annotations
+
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.meaning import MODEL_BYTES, ModelOfferRequest
+from pknd.faces.web.face import FACE, ON_PHONE, field, go_to
+
+_MODEL = "english"
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.post("/meaning/offer", _answer)]
+
+
+async def offered_download(request: web.Request, detail: ItemDetail) -> int | None:
+    """Return the size of the model if this page offers it."""
+    is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
+    if not is_waiting or ON_PHONE in request.app:
+        return None
+    offer = await request.app[FACE].finding.model_offers.take(ModelOfferRequest(detail.id, stays=True))
+    return MODEL_BYTES[_MODEL] if offer.due else None
+
+
+async def _answer(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    item = field(fields, "item")
+    await face.finding.model_offers.end()
+    if field(fields, "on") != "yes":
+        return go_to(f"/items/{item}")
+    await face.social.settings.set("meaning", _MODEL)
+    return go_to(f"/meaning?{urlencode({'question': item})}")

@@ -1,0 +1,67 @@
+"""Second check of new questions for news, once the model has their vectors (SPEC, Search, News)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from functools import partial
+
+from pkn_protocol.search.rank import DAY_MS
+from pknd.finding.news.gatherer import Gatherer
+from pknd.finding.search.meaning.service import Meaning
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.index.embeddings import last_written
+from pknd.storage.store.news.embedded_questions import embedded_questions, make_question_news
+from pknd.storage.store.records.lookup import Held
+
+_RECENT_MS = 7 * DAY_MS
+_MAX_QUESTIONS = 100
+_GATHERER_SECONDS = 30.0
+
+
+class SecondLook:
+    """The gatherer judges a question as it arrives, and so mostly by its words alone."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        meaning: Meaning,
+        gatherer: Gatherer,
+        may_know: Callable[[sqlite3.Connection, Held], bool],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._meaning = meaning
+        self._gatherer = gatherer
+        self._may_know = may_know
+        self._embedded = env.store.changes.wakeup(Topic.EMBEDDED)
+        self._checked = 0
+        """The vectors up to this number are checked."""
+
+    async def run(self) -> None:
+        while True:
+            await self._embedded.wait()
+            if self._meaning.helps_suggestions:
+                await self._look()
+
+    async def _look(self) -> None:
+        store = self._env.store
+        upto, questions = await store.read(self._unchecked)
+        if questions:
+            await self._gatherer.caught_up(seconds=_GATHERER_SECONDS)
+        for question in questions:
+            if await store.read(partial(self._is_news, question=question)):
+                await store.write(partial(make_question_news, question=question.record.id))
+        self._checked = upto
+
+    def _unchecked(self, db: sqlite3.Connection) -> tuple[int, list[Held]]:
+        since = self._env.now() - _RECENT_MS
+        return last_written(db), embedded_questions(db, self._checked, since=since, limit=_MAX_QUESTIONS)
+
+    def _is_news(self, db: sqlite3.Connection, question: Held) -> bool:
+        view, record = self._people.view, question.record
+        is_near = record.author in view.steps or view.distance(record.author, record.audience) == 1
+        return is_near and record.author != view.me and self._may_know(db, question)

@@ -1,0 +1,44 @@
+"""Questions that may become news after their arrival, when they get their vectors."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import Cid
+from pknd.storage.store.news.arrivals import last_arrival, note_arrivals
+from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+
+_IS_UNTOLD = (
+    "record.rowid NOT IN (SELECT record FROM seen_news) AND NOT EXISTS"
+    " (SELECT 1 FROM news WHERE news.record = record.rowid AND reason <> 'published')"
+)
+
+
+def embedded_questions(db: sqlite3.Connection, after: int, *, since: int, limit: int) -> list[Held]:
+    """List the newest questions from the time `since` (ms) on whose vectors have a `seq` above `after`.
+
+    Edited questions are left out, and so are those that are personal news already or were seen.
+    """
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT doc FROM embedding WHERE seq > ?)"  # noqa: S608
+        f" AND kind = 'question' AND id = item AND min(time, received) >= ? AND {_IS_UNTOLD}"
+        " ORDER BY received DESC LIMIT ?",
+        (after, since, limit),
+    )
+    return [*map(held_of_row, rows)]
+
+
+def make_question_news(db: sqlite3.Connection, question: Cid) -> None:
+    """Give a question the reason `question`, unless it was deleted or seen meanwhile."""
+    row = db.execute(f"SELECT rowid FROM record WHERE id = ? AND {_IS_UNTOLD}", (question,)).fetchone()  # noqa: S608
+    if row is None:
+        return
+    # News take their numbers from the arrivals. A new number keeps an earlier "mark as read" from hiding it.
+    note_arrivals(db, row)
+    seq = last_arrival(db)
+    db.execute("DELETE FROM arrival WHERE seq = ?", (seq,))
+    db.execute(
+        "INSERT INTO news (seq, record, reason, about) VALUES (?, ?, 'question', ?)"
+        " ON CONFLICT (record) DO UPDATE SET seq = excluded.seq, reason = excluded.reason",
+        (seq, *row, question),
+    )

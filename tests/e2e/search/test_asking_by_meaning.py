@@ -1,0 +1,158 @@
+"""Questions in other words than the notes: suggestions and far results with the real English model."""
+
+from __future__ import annotations
+
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import expect
+
+from pkn_protocol.control.meaning import OFFER_MODEL, ModelOfferRequest
+from pkn_protocol.control.news import NEWS
+from pkn_protocol.control.query import QUERY, QueryRequest
+from pknd.finding.search.peers.waiting import Round
+from pknd.formats.embedding.embedder import Embedder
+from tests.support.chain import chain as chain
+from tests.support.chain import publish
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import wait_for
+from tests.support.inside_node import settle
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("model")]
+
+LEAVE = "How many days off do employees get each year?"
+PAID = "How much paid vacation does the staff have?"
+VACATION = "# Vacation\n\nEach employee has five weeks of paid leave."
+SEEDS = "# Seeds\n\nMany seeds of lettuce sprout within days."
+BY_WORDS, BY_MEANING = ["Seeds", "Vacation"], ["Vacation", "Seeds"]
+
+
+@pytest.fixture(autouse=True)
+def _patience_for_a_busy_machine(monkeypatch):
+    monkeypatch.setattr("pknd.finding.search.meaning.model._ANSWER_SECONDS", 60)
+
+
+@pytest.fixture
+def embedded(monkeypatch):
+    """Collect the titles that any daemon's model gets."""
+    titles, embed = [], Embedder.embed
+
+    def noting(self, texts):
+        titles.extend(title for title, *_ in texts if title)
+        return embed(self, texts)
+
+    monkeypatch.setattr(Embedder, "embed", noting)
+    return titles
+
+
+def turn_on(*people):
+    for person in people:
+        person.pkn("config", "set", "meaning", "english")
+        wait_for("the model", lambda person=person: person.pkn("status")["meaning"]["ready"])
+    settle()
+
+
+def reasons(person):
+    settle()
+    return {line["item"]["title"]: line["reason"] for line in person.control.json(NEWS)["lines"]}
+
+
+def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(chain):
+    anna, carla, bea, _ = chain
+    publish(bea, VACATION)
+    publish(bea, "# Drucker\n\nDer Drucker im zweiten Stock braucht neuen Toner, und das Papier fehlt.")
+    question = anna.pkn("ask", PAID, "--to", "public")["id"]
+    german = anna.pkn("ask", "Wie viele Wochen bezahlten Urlaub hat ein Mitarbeiter?", "--to", "public")["id"]
+    toner = anna.pkn("ask", "Wo ist der Toner für den Drucker?", "--to", "public")["id"]
+    assert reasons(carla)[PAID] == "published"
+
+    def suggested(item):
+        passing = carla.pkn("show", item)["passing"]
+        return [note["title"] for note in (*passing["because"], *passing["notes"])]
+
+    assert suggested(question) == []
+    turn_on(carla)
+    assert reasons(carla)[PAID] == "question"
+    assert suggested(question) == ["Vacation"]
+    assert (suggested(german), suggested(toner)) == ([], ["Drucker"])
+    assert 'may know the answer: Bea (wrote "Vacation")' in carla.run("ask", PAID, "--to", "public").stderr
+
+    later = "How long are the paid holidays of our employees?"
+    anna.pkn("ask", later, "--to", "public")
+    anna.pkn("ask", "Which oil is good for my bicycle chain?", "--to", "public")
+    assert reasons(carla)[later] == "question"
+    assert reasons(carla)["Which oil is good for my bicycle chain?"] == "published"
+    carla.publish(VACATION.replace("Vacation", "Paid vacation"), "--to", "private")
+    settle()
+    assert suggested(question) == ["Vacation", "Paid vacation"]
+
+
+@pytest.mark.parametrize("steps", [2, 3])
+def test_far_results_come_by_words_and_then_by_meaning(chain, embedded, steps):
+    anna, holder = chain[0], chain[steps]
+    publish(holder, VACATION)
+    publish(holder, SEEDS)
+    turn_on(anna)
+
+    def results(**options):
+        events = anna.control.lines(QUERY, QueryRequest(LEAVE, timeout_ms=30_000, **options))
+        return [
+            (event["result"]["ordering"], [hit["title"] for hit in event["result"]["hits"]])
+            for event in events
+        ]
+
+    assert results(words_only=True)[-1] == (False, BY_WORDS)
+    assert not embedded
+    assert results()[-2:] == [(True, BY_WORDS), (False, BY_MEANING)]
+    assert results(limit=1)[-1] == (False, ["Vacation"])
+    assert sorted(embedded) == BY_WORDS
+    assert anna.asked_of_disk("SELECT count(*) FROM embedding") == [(0,)]
+    [first, _] = anna.query(LEAVE, "--explain", "--timeout", "30")
+    assert sum(first["text_parts"].values()) == pytest.approx(first["explain"]["text"])
+
+
+def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch):
+    anna, _, bea, _ = chain
+    publish(bea, VACATION)
+    publish(bea, SEEDS)
+    turn_on(anna)
+    visit = Visit(chromium, anna)
+    page, held = visit.page, []
+    page.route("**/search?*order=meaning*", lambda route: held.append(route))
+    page.goto(urljoin(page.url, f"/search?q={LEAVE}"))
+    results = page.locator(".results > li")
+    expect(page.locator("#ordering")).to_be_visible()
+    expect(results).to_contain_text(BY_WORDS)
+    results.first.hover()
+    monkeypatch.setattr(Round, "ask", lambda *_: pytest.fail("the peers were asked again"))
+    held.pop().continue_()
+    expect(page.get_by_role("link", name="Show the new order")).to_be_visible()
+    expect(results).to_contain_text(BY_WORDS)
+    page.mouse.move(0, 0)
+    expect(results).to_contain_text(BY_MEANING)
+    expect(page.locator("#ordering")).to_have_count(0)
+    visit.close()
+
+
+def test_the_model_is_offered_once_and_never_downloaded_unasked(chain, chromium):
+    anna, carla, bea, _ = chain
+    german = anna.pkn("ask", "Wo ist der Toner?", "--lang", "de", "--to", "private")["id"]
+    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest(german)).due
+    first, second = (carla.pkn("ask", text)["id"] for text in (LEAVE, "Who has a ladder to lend?"))
+    settle()
+    assert [carla.control.call(OFFER_MODEL, ModelOfferRequest(first)).due for _ in range(2)] == [True, False]
+    visit = Visit(chromium, bea)
+    page, offer = visit.page, visit.page.locator("#model-offer")
+    for item, count in ((first, 1), (second, 0), (first, 1)):
+        page.goto(urljoin(page.url, f"/items/{item}"))
+        expect(offer).to_have_count(count)
+    assert bea.pkn("status")["meaning"]["model"] == "off"
+    offer.get_by_role("button", name="Download and turn it on").click()
+    page.get_by_role("link", name="Back to the question").click()
+    expect(page.get_by_role("heading", name=LEAVE)).to_be_visible()
+    assert bea.pkn("status")["meaning"]["model"] == "english"
+    bea.pkn("config", "set", "meaning", "off")
+    page.reload()
+    expect(offer).to_have_count(0)
+    visit.close()
