@@ -37,7 +37,7 @@ STEPS = {
     "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Chiara"),
     "Bruno's note on the kingfisher is for those": ("in none of Chiara's",),
     "Bea works elsewhere, and only Chiara knows her": ("~Bea (claimed) · through Chiara", "behind the panel"),
-    "Ada's search finds nothing": ("pkn ask", 'Bea may know (wrote "Saturday")'),
+    "Ada's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
     "Bea's pkn shows her a private note": ('your note "Workshop log"', "drill a hole", "Ada replies"),
     "Bruno edits a page of Ada's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
     "Ada founds a team": ("pkn invite --team aero", "pkn join PKN"),
