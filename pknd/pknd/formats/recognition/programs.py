@@ -67,8 +67,9 @@ def install_command(program: str | None, languages: Sequence[str] = ()) -> str |
 class Output:
     """The output of a running program."""
 
-    def __init__(self, process: Popen[bytes], given: Iterable[bytes]) -> None:
+    def __init__(self, process: Popen[bytes], given: Iterable[bytes], stopped: threading.Event) -> None:
         self._process = process
+        self._stopped = stopped
         self._failure: Exception | None = None
         self._feeder = threading.Thread(target=self._feed, args=(given,), name="pkn-feed", daemon=True)
         self._feeder.start()
@@ -87,6 +88,8 @@ class Output:
             raise self._failure
         if status and is_late:
             raise FileFailed("it takes too long")
+        if status and self._stopped.is_set():
+            raise FileFailed("its reading was stopped")
         if is_kill(status) or status == _FFMPEG_SIGNALLED:
             raise ProcessKilled
         if status:
@@ -119,7 +122,7 @@ class Runner:
 
     def __init__(self) -> None:
         self._process: Popen[bytes] | None = None
-        self._is_closed = False
+        self._closed = threading.Event()
 
     @contextmanager
     def running(self, command: Sequence[str], given: Iterable[bytes] = ()) -> Iterator[Output]:
@@ -132,17 +135,17 @@ class Runner:
         except OSError as error:
             raise Missing(f"{command[0]} does not start: {error.strerror}") from error
         self._process = process
-        if self._is_closed:
+        if self._closed.is_set():
             process.kill()
         # It has no input yet.
         system.restrain(process.pid, NICENESS, _MEMORY_BYTES)
-        output = Output(process, given)
+        output = Output(process, given, self._closed)
         try:
             yield output
         finally:
             output.close()
 
     def close(self) -> None:
-        self._is_closed = True
+        self._closed.set()
         if self._process is not None:
             self._process.kill()
