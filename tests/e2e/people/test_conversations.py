@@ -278,3 +278,8 @@ def test_release_0_7_takes_part_in_any_place(tmp_path, old):
         bea.pkn("retract", answer, "--yes")
         for node in (anna, carla, dora):
             wait_for(f"the end at {node.name}", lambda node=node: "Repair log" not in str(node.pkn("list")))
+        if old == "Anna":
+            # Her release has stored Carla's status without effect.
+            anna.stop()
+            with running(upgraded := InsideNode("Anna", tmp_path)):
+                assert rows(upgraded) == [("yours", "open", "Carla passed it on")]
