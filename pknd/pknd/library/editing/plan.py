@@ -12,7 +12,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.referrals import referral_in
+from pkn_protocol.records.referrals import is_enclosure, is_kept, referral_in
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -130,6 +130,9 @@ def _check(
         check_not_late(state, named.record)
     if request.kind not in (None, state.kind) and not governs(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
+    if request.kind not in (None, state.kind) and (is_enclosure(named.record) or is_kept(named.record)):
+        problem = "the note of an answer stays a note, so that it keeps its credit and goes with the answer"
+        raise DomainError(ErrorCode.CONFLICT, problem, "link to it from a page")
     if request.onward and (state.kind != ItemKind.QUESTION or state.owner != view.me):
         raise DomainError(ErrorCode.CONFLICT, "only the person who asks can allow passing a question on")
     if request.onward and referral_in(named.record):
