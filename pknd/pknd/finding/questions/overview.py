@@ -28,9 +28,10 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import answers_on, closings, state_of
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import CLOSED
 from pknd.base.errors import DomainError
+from pknd.base.memo import Memo, Slot
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
@@ -40,6 +41,7 @@ from pknd.library.remarks.service import Remarks
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records import states
 from pknd.storage.store.records.conversations import question_of, read_side
 from pknd.storage.store.records.lookup import (
@@ -53,10 +55,15 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.settings import SKIPPED
 
-QUIET_MS = 30 * 24 * 3_600_000
+_HOUR_MS = 3_600_000
+QUIET_MS = 30 * 24 * _HOUR_MS
 """Another person's question leaves the list after so long without a version or comment."""
 _MAX_HINTS = 200
 """Questions for which one list searches for notes and people, the last active first."""
+_MAX_HOME_HINTS = 12
+"""The same for a home view, which is opened far more often."""
+_MAX_AUDIENCES = 8
+_CAUSES = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
 _ACTIVE = (
     "(SELECT max(min(post.time, post.received)) FROM record AS post WHERE post.item = record.item"  # noqa: S608
     " AND post.kind IN ('question', 'comment') AND post.shown AND (post.audience NOT NULL"
@@ -82,6 +89,7 @@ class QuestionList:
         self._publisher = publisher
         self._remarks = remarks
         self._passing = passing
+        self._waiting = Memo(_MAX_AUDIENCES)
 
     async def listed(self, wanted: QuestionFilter) -> Questions:
         def work(db: sqlite3.Connection) -> Questions:
@@ -95,6 +103,32 @@ class QuestionList:
             return Questions(tuple(shown), len(rows) - len(shown))
 
         return await self._env.store.read(work)
+
+    async def waiting(self, audience: str | None = None) -> list[Question]:
+        """List the waiting questions without their searches. Open views ask for this after every write."""
+        store = self._env.store
+        stamp = (store.changes.count(*_CAUSES), self._env.now() // _HOUR_MS)
+        slot: Slot[list[Question]] = self._waiting.slot(audience, stamp=stamp)
+
+        def work(db: sqlite3.Connection) -> list[Question]:
+            wanted = QuestionFilter(audience=audience)
+            return [self._row(db, found, with_hints=False) for found in self._find(db, wanted)]
+
+        return slot.keep(await store.read(work)) if slot.value is None else slot.value
+
+    async def most_urgent(self, audience: str | None, limit: int) -> list[Question]:
+        """Choose the user's answered questions, and then those that they can help with."""
+        candidates = sorted(await self.waiting(audience), key=_urgency)[:_MAX_HOME_HINTS]
+
+        def with_hints(db: sqlite3.Connection) -> Iterator[Question]:
+            for question in candidates:
+                item = parse_cid(question.item)
+                if held := states.current_version(db, item):
+                    yield self._row(db, _Found(held, read_side(db, item), question.active), with_hints=True)
+
+        rows = await self._env.store.read(lambda db: sorted(with_hints(db), key=_urgency))
+        # The user has done their part for the others.
+        return [row for row in rows if row.conversation.own or row.act != WAIT][:limit]
 
     async def close(self, ref: str) -> Question:
         """Close the user's question, which tells its readers that no more answers are needed."""
@@ -212,6 +246,10 @@ class QuestionList:
             conversation,
             passing,
         )
+
+
+def _urgency(question: Question) -> tuple[bool, ...]:
+    return question.act != READ, question.group != HELP, question.act == WAIT
 
 
 def _outcome(conversation: Conversation) -> str:

@@ -7,7 +7,7 @@ from functools import partial
 
 from aiohttp import web
 
-from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, WAIT, Question, QuestionFilter
+from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, Question, QuestionFilter
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest, field, go_to, number, own_address
 
@@ -28,15 +28,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def first_questions(face: Face, audience: str | None = None) -> list[Question]:
-    """Choose the questions for a home view: the user's answered ones, then those that they can help with."""
-
-    def urgency(question: Question) -> tuple[bool, ...]:
-        return question.act != READ, question.group != HELP, question.act == WAIT
-
-    found = await face.finding.questions.listed(QuestionFilter(audience=audience, limit=_MAX_ROWS))
-    # The user has done their part for the others.
-    pending = [question for question in found.questions if question.conversation.own or question.act != WAIT]
-    return sorted(pending, key=urgency)[:_ON_HOME]
+    return await face.finding.questions.most_urgent(audience, _ON_HOME)
 
 
 def needs_user(question: Question) -> bool:
@@ -45,7 +37,7 @@ def needs_user(question: Question) -> bool:
 
 async def questions_digest(face: Face) -> str:
     """Digest the waiting questions, without the searches for their hints."""
-    return digest(await face.finding.questions.listed(QuestionFilter(limit=_MAX_ROWS, hints=False)))
+    return digest(await face.finding.questions.waiting())
 
 
 async def _list(request: web.Request) -> web.StreamResponse:
