@@ -66,6 +66,7 @@ class Life:
         self.nodes = [self.anna, self.carla, self.dora, self.bea, self.laptop]
         self.asked, self.answers, self.replies, self.asides = [], [], [], []
         self.backed_up, self.taken = set(), Counter()
+        self.erased = []
 
     def begin(self):
         anna, carla, dora, bea, laptop = self.nodes
@@ -139,18 +140,18 @@ def comment_with(node, item, word):
     return found[0]
 
 
-def ask(life):
-    word, audience = life.word(), life.chance.choice(["lab", "lab", "trusted"])
+def ask(life, audience=None, recipient=None):
+    word, audience = life.word(), audience or life.chance.choice(["lab", "lab", "trusted"])
     item = life.on(life.anna).pkn("ask", f"Why does {word} leak?", "--onward", "--to", audience)["item"]
     print(f"Anna asks {audience} {word}: {item}")
     life.asked.append(Asked(item, audience, word))
     settle()
-    pass_on(life, life.asked[-1])
+    pass_on(life, life.asked[-1], recipient)
 
 
-def pass_on(life, asked=None):
+def pass_on(life, asked=None, recipient=None):
     asked, carla = asked or life.pick(life.asked), life.go_between()
-    life.do(carla, "share", asked.item, "--to", life.chance.choice(["Bea", "works"]), "--onward")
+    life.do(carla, "share", asked.item, "--to", recipient or life.chance.choice(["Bea", "works"]), "--onward")
     asked.referrals += set(show(carla, asked.item)["conversation"]["referrals"]) - set(asked.referrals)
 
 
@@ -167,8 +168,8 @@ def answer(life):
     life.answers.append(Answer(written, asked, referral, word))
 
 
-def answer_with_note(life):
-    (asked, referral), word, secret = pick_referral(life), life.word(), life.word()
+def answer_with_note(life, subject=None):
+    (asked, referral), word, secret = subject or pick_referral(life), life.word(), life.word()
     bea, for_readers = life.on(life.bea), life.chance.random() < 0.7
     note = bea.publish(f"# Log {secret}\n\nReplace the seal.", "--to", "private")
     options = ["--with", note, "--yes", *["--for-readers"] * for_readers]
@@ -241,11 +242,41 @@ def erase_copy(life):
     chosen.is_copy_deleted = True
 
 
+def erase_word(life, admin, team):
+    """Erase the word of a question or referral in a team. Without such an item, a conversation begins."""
+
+    def erasable():
+        items = ((asked, item) for asked in life.asked for item in (asked.item, *asked.referrals))
+        return [(asked, item) for asked, item in items if has_word(admin, item, asked.word, team)]
+
+    life.on(admin)
+    if not erasable():
+        life.meet()
+        ask(life, "lab", "works")
+        settle()
+        answer_with_note(life, (life.asked[-1], life.asked[-1].referrals[0]))
+        settle()
+    asked, item = life.pick(erasable())
+    admin.pkn("erase", "--words", asked.word, "--team", team, "--others", "--yes")
+    print(f"{admin.name} erases {asked.word} in {team}")
+    assert "[erased]" in show(admin, item)["title"]
+    life.erased.append((item, asked.word, team))
+    return asked, item
+
+
+def has_word(node, item, word, team):
+    detail = show(node, item)
+    return detail and detail["audience"] == team and not detail["trashed"] and word in detail["title"]
+
+
 def erase_word_of_question(life):
-    admin, team = life.chance.choice([(life.dora, "lab"), (life.bea, "works")])
-    life.do(
-        life.on(admin), "erase", "--words", life.pick(life.asked).word, "--team", team, "--others", "--yes"
-    )
+    erase_word(life, life.dora, "lab")
+
+
+def erase_word_of_referral(life):
+    subject = erase_word(life, life.bea, "works")
+    with suppress(NothingToDo):
+        answer_with_note(life, subject)
 
 
 def end_referral(life):
@@ -308,6 +339,7 @@ STEPS = {
     delete_copy: 1,
     erase_copy: 1,
     erase_word_of_question: 1,
+    erase_word_of_referral: 1,
     end_referral: 1,
     delete_question: 1,
     switch_off: 4,
@@ -337,6 +369,7 @@ def check_agreement(life, asked):
         assert (view["conversation"]["state"], thread(view)) == (state, thread(views[0])), asked
     [(copies,)] = life.anna.asked_of_disk(COPIES, parse_cid(asked.item))
     assert copies == sum(bool(speaker) for _, speaker, _ in thread(views[0])), f"{asked} has a surplus copy"
+    assert all(view["comment_count"] == len(view["comments"]) for view in views), asked
     for referral in filter(None, referrals):
         theirs = referral["conversation"]["state"]
         assert theirs == state or {theirs, state} == {"open", "answered"}, asked
@@ -375,6 +408,8 @@ def check(life):
         crossed = words_on(show(life.bea, answer.referral))
         must_cross = answer.word in crossed and not answer.is_copy_deleted
         assert crossed.count(word) == 1 if must_cross else crossed.count(word) <= 1, (answer, word)
+    for item, word, team in life.erased:
+        assert not any(has_word(node, item, word, team) for node in life.nodes), (item, word)
     for word in life.asides:
         assert not life.anna.files_with(word.encode()) and not life.dora.files_with(word.encode())
 
@@ -406,7 +441,8 @@ def live(folder, seed, rounds):
 
 def test_a_short_life_of_questions(tmp_path):
     taken = live(tmp_path, seed=1, rounds=1)
-    assert {keep, restore, remove_laptop, erase_word_of_question} <= taken, "choose a seed that takes these"
+    wanted = {keep, restore, remove_laptop, erase_word_of_question, erase_word_of_referral}
+    assert wanted <= taken, "choose a seed that takes these"
 
 
 @pytest.mark.long

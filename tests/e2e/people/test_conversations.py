@@ -5,6 +5,7 @@ import re
 import pytest
 
 from pkn_protocol.control.items import EDIT, EditRequest
+from pknd.finding.questions.overview import QuestionList
 from pknd.finding.questions.relay import Relay
 from tests.support.harness import running, wait_for
 from tests.support.homes import back_up, go_back
@@ -12,6 +13,8 @@ from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.machines import join
 from tests.support.photos import photo
 from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
 
 NAMES = ("Anna", "Carla", "Dora", "Bea")
 QUESTION = "Why does my kettle trip the fuse?"
@@ -75,7 +78,8 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     assert rows(anna) == [("yours", "open", "Carla passed it on")] and not comments(anna, question)
     assert rows(carla) == [("others", "open", "You passed it on to Bea")]
     assert rows(bea) == [("help", "open", 'Your note "Repair log" may answer it')]
-    assert not dora.pkn("show", question)["conversation"]["progress"] and not anna.files_with(b"Bea")
+    assert anna.files_with(b"Passed on.") and not dora.files_with(b"Passed on.")
+    assert not anna.files_with(b"Bea")
     assert "Anna asks, through Carla" in bea.run("news").stdout
 
     answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--for-readers", "--yes")
@@ -96,6 +100,7 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     dora.pkn("get", picture, "-o", str(tmp_path / "got.jpg"))
     assert not dora.pkn("who", "megohmmeter")["people"]
     assert anna.run("move", hit["item"], "--to", "public", "--yes").returncode == 1
+    assert "stays a note" in anna.run("edit", hit["item"], "--kind", "page").stderr
     assert not any(map(rows, four)) and rows(bea, "--all") == [("others", "solved", "")]
     assert rows(dora, "--all") == [("others", "solved", "Solved by Bea, through Carla")]
 
@@ -105,7 +110,6 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     assert anna.pkn("list", "--unanswered")["items"]
 
 
-@pytest.mark.slow
 def test_everybody_can_say_no(four, tmp_path):
     anna, carla, dora, bea = four
     question, referral = pass_on(four)
@@ -133,7 +137,6 @@ def test_everybody_can_say_no(four, tmp_path):
         assert len(rows(node.start())) == expected
 
 
-@pytest.mark.slow
 def test_a_note_is_kept_only_by_its_writers_choice(four, monkeypatch):
     anna, _, dora, bea = four
     question, referral = pass_on(four)
@@ -156,7 +159,6 @@ def test_a_note_is_kept_only_by_its_writers_choice(four, monkeypatch):
     assert dora.titles("megohmmeter", "--local") == ["Repair log"]
 
 
-@pytest.mark.slow
 def test_plans_name_the_notes_that_go(four):
     anna, carla, dora, _ = four
     question, referral, _ = keep_note(four)
@@ -179,7 +181,6 @@ def test_plans_name_the_notes_that_go(four):
     assert "no longer passes" in anna.run("comment", comments(anna, question)[0]["id"], "--introduce").stderr
 
 
-@pytest.mark.slow
 def test_an_asker_who_only_reads_is_told_that_her_copy_stays(four):
     anna, _, dora, bea = four
     _, _, answer = keep_note(four)
@@ -190,7 +191,6 @@ def test_an_asker_who_only_reads_is_told_that_her_copy_stays(four):
     assert "ask an admin" not in str(anna.pkn("status")["alerts"])
 
 
-@pytest.mark.slow
 def test_both_people_hear_that_an_edit_ends_the_mark(four):
     anna, _, dora, _ = four
     question = do(anna, "ask", QUESTION, "--to", "lab")
@@ -203,7 +203,6 @@ def test_both_people_hear_that_an_edit_ends_the_mark(four):
     assert rows(anna) == [("yours", "answered", "The solution was edited, which ended your mark")]
 
 
-@pytest.mark.slow
 def test_a_deleted_copy_stays_deleted_after_a_restore(four):
     anna, carla, _, bea = four
     question, referral = pass_on(four)
@@ -220,7 +219,55 @@ def test_a_deleted_copy_stays_deleted_after_a_restore(four):
     assert [comment["words"] for comment in comments(anna, question)] == ["Descale it."]
 
 
-@pytest.mark.slow
+def test_an_edit_that_is_copied_again_after_a_restore_counts_once(four):
+    anna, carla, _, bea = four
+    question, referral = pass_on(four)
+    answer = do(bea, "answer", referral, "Descale it.", "--onward")
+    Background.current().run(back_up(carla.inside))
+    bea.control.call(EDIT.of(answer), EditRequest(text="Descale it twice."))
+    settle()
+    for node in (anna, carla, four[2]):
+        node.stop()
+    go_back(carla.inside)
+    do(carla.start(), "connect", bea.address)
+    do(carla, "status", "--review", "--yes")
+    do(anna.start(), "connect", carla.address)
+    assert anna.asked_of_disk("SELECT count(*) FROM record WHERE mark = 'passed-on' AND shown") == [(2,)]
+    shown = anna.pkn("show", question)
+    assert [comment["words"] for comment in shown["comments"]] == ["Descale it twice."]
+    assert shown["comment_count"] == 1
+
+
+def test_a_kept_note_goes_with_its_answer_after_an_admins_edit(four):
+    anna, _, dora, bea = four
+    _, _, answer = keep_note(four)
+    do(dora, "erase", "--words", "element", "--team", "lab", "--others", "--yes")
+    [hit] = dora.query("megohmmeter", "--local")
+    assert hit["speaker"] == "Bea"
+    do(bea, "retract", answer, "--yes")
+    assert not any("Repair log" in str(node.pkn("list", "--to", "lab")) for node in (anna, dora))
+
+
+def test_a_home_view_searches_for_few_hints(four, monkeypatch):
+    bea = four[3]
+    _, referral = pass_on(four)
+    bea.pkn("team", "new", "works")
+    for number in range(20):
+        bea.pkn("ask", f"Who has van {number}?", "--to", "works")
+    settle()
+    questions, run = bea.inside.daemon.finding.questions, Background.current().run
+    run(questions.waiting())
+    bea.publish("# Diary\n\nRain.", "--to", "private")
+    settle()
+    made, row = [], QuestionList._row
+    monkeypatch.setattr(QuestionList, "_row", lambda *given, **how: made.append(how) or row(*given, **how))
+    first = run(questions.most_urgent(None, 5))[0]
+    assert (first.item, first.act) == (referral, "send-note")
+    assert made == [{"with_hints": True}] * 12
+    do(bea, "questions", "skip", referral)
+    assert len(run(questions.waiting())) == 20
+
+
 def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
     _, carla, _, bea = four
     keep_note(four)
@@ -236,7 +283,6 @@ def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
     assert len(set(planned)) == 1 and comments(carla, question)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("old", NAMES)
 def test_release_0_7_takes_part_in_any_place(tmp_path, old):
     anna, carla, dora, bea = nodes = [
