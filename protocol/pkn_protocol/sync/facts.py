@@ -56,6 +56,12 @@ class Horizon:
     paused: frozenset[AuthorId] = frozenset()
     partners: Partners = field(default_factory=Partners)
 
+    def is_of_lead(self, record: RecordFacts) -> bool:
+        """Tell whether a record is public, and by a person beyond the horizon whom a partner has named."""
+        if record.scope != PUBLIC_SCOPE or record.author == self.me or record.author in self.distances:
+            return False
+        return any(record.author in leads for leads in self.partners.lists.values())
+
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
         """Return authors who may have lost records, by leaving the horizon or a list, a block or a floor."""
         lists = self.partners.lists

@@ -222,14 +222,13 @@ class SyncNode:
         how = How.FETCHED if session is None else session.how(number)
         near, circles = self._shared.horizon.distances, self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
-        lists = self._shared.horizon.partners.lists.values()
         # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
         relayed = [
             record
             for record in outcome.added
             if record.author in near
             or (record.scope in circles and circles[record.scope].open)
-            or any(record.author in leads for leads in lists)
+            or self._shared.horizon.is_of_lead(record)
         ]
         if relayed:
             self._spread(self._spreading.fresh(relayed, conn, how, now), now)
@@ -283,7 +282,10 @@ class _Neighbours:
 
     def may_have(self, conn: ConnectionId, record: RecordFacts) -> bool:
         session = _open(self._sessions, conn)
-        return session is not None and session.may_have(record)
+        if session is None or not session.may_have(record):
+            return False
+        # Whoever else wants a lead must not learn that a partner has named them.
+        return session.brings(record.author) or not self._shared.horizon.is_of_lead(record)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
         session = _open(self._sessions, conn)
