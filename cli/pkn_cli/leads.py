@@ -23,12 +23,13 @@ from pkn_protocol.control.status import (
 )
 
 
-def note_leads(app: App, status: Status | None = None) -> None:
+def note_leads(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
     """Tell a new home once, and ask an upgraded one. A script does not use up the telling on a terminal."""
     leads = None if app.json else _state(app, status)
     if leads is None or not leads.is_default:
         return
-    if leads.gives is None and can_ask():
+    # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
+    if leads.gives is None and may_ask and can_ask() and is_terminal(sys.stdout):
         app.note(f"pkn can name your friends to others. {PARTNERS_LEARN}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))

@@ -90,7 +90,7 @@ def status(app: App, review: bool, yes: bool) -> None:
     if sys.stderr.isatty():
         note_defaults(app, about)
         if about.leads and about.leads.gives is None:
-            note_leads(app, about)
+            note_leads(app, about, may_ask=not yes)
     for alert in about.alerts:
         print_alert(app, alert.code, alert.text, alert.next or alert.hint, alert.since)
         if alert.code == NEWER_RELEASE:

@@ -49,7 +49,7 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
     if asking and found.trust is not Trust.TRUSTED:
         _ask(app, found)
     before = None if petname is None else _called(app, petname)
-    note_leads(app)
+    note_leads(app, may_ask=not yes)
     # The full id: the user confirmed this person, and no other.
     now = app.answer(TRUST.of(found.id), TrustRequest(petname))
     print_person(now, key=False)
