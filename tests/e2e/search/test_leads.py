@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import itertools
+import os
+import subprocess
 from urllib.parse import urljoin
 
 import pytest
@@ -12,21 +14,27 @@ from hypothesis import strategies as st
 from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import parse_cid, parse_did_key
-from pkn_protocol.records.model import Comment, Profile
+from pkn_protocol.records.ids import did_key, parse_cid, parse_did_key
+from pkn_protocol.records.model import Comment, Item, Profile
+from pknd.storage.store.contents.missing import missing_rows
+from pknd.storage.store.index.embeddings import choose_model
+from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.trees import used_by
 from pknd.storage.store.settings import LEADS_BY_DEFAULT
 from pknd.storage.store.social.people import set_opinion
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
 from tests.support.chromium import Visit, chromium  # noqa: F401
-from tests.support.harness import running
+from tests.support.harness import PKN, WAIT_SECONDS, running
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.machines import join
 from tests.support.people import Person
+from tests.support.shells import read_until
 from tests.support.sizes import examples
 
 slow = pytest.mark.slow
 KILN = "# Kiln\n\nFire the kiln slowly.\n"
+BOOKMARK = Item("Glazes", url="https://example.org/glazes")
 
 
 def found(person, *words):
@@ -113,6 +121,58 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
     assert "Autoclave" in listed(anna) and listed(carla).count("Autoclave") == 1
     assert "Autoclave" in found(anna, '"descale it as"')
     assert bea.id in anna.run("people", "--json").stdout
+
+
+@slow
+def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(chain):
+    anna, carla, bea, _ = chain
+    store = anna.inside.env.store
+    anna.publish(KILN, "--lang", "en")
+    before = run(store.read(language_totals))
+    publish(
+        bea, "# Der Ofen\n\nWir heizen den Ofen langsam auf, damit der Ton nicht springt.\n", "--lang", "de"
+    )
+    lead = Person("Lead")
+    invent(carla, [lead.device_record(), lead.record("bookmark", BOOKMARK)])
+    assert anna.pkn("status")["leads"]["summaries"] == 2
+    assert run(store.read(language_totals)) == before
+    assert run(anna.inside.daemon.finding.queries.fitting_model()) == "english"
+    assert not run(store.read(lambda db: used_by(db, anna.inside.env.keys.author))).bookmarks
+    assert run(store.read(missing_rows)) == []
+
+
+@slow
+def test_a_lead_waits_for_no_vector_until_it_is_opened_or_trusted(chain):
+    anna, _, bea, _ = chain
+
+    def waiting():
+        query = "SELECT item FROM unembedded_document JOIN record ON record.rowid = doc"
+        return {item for (item,) in anna.asked_of_disk(query)}
+
+    autoclave = parse_cid(publish(bea))
+    run(anna.inside.env.store.write(lambda db: choose_model(db, "any")))
+    kiln = parse_cid(publish(bea, KILN))
+    assert len(found(anna, "autoclave kiln")) == 2 and not waiting()
+    opened(anna)
+    assert waiting() == {autoclave}
+    anna.trust(bea)
+    settle()
+    assert waiting() == {autoclave, kiln}
+
+
+@slow
+def test_a_leads_new_note_is_not_passed_to_a_stranger_who_wants_it(chain, tmp_path):
+    anna, _, bea, _ = chain
+    publish(bea)
+    with running(stranger := InsideNode("Stranger", tmp_path)):
+        stranger.trust(anna)
+        stranger.trust(bea)
+        stranger.connect(anna)
+        settle()
+        publish(bea, KILN)
+        settle(10)
+        assert found(anna, "kiln") == ["Kiln"]
+        assert records_of(stranger, bea) == 0
 
 
 @slow
@@ -262,6 +322,36 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
     carla.pkn("config", "set", "give_leads", "true")
     settle()
     assert found(anna, "autoclave") == ["Autoclave"]
+
+
+def on_terminal(person, *words, typed, is_piped=False):
+    """Run a command on a terminal on which a line has been typed, and return what it has shown there."""
+    master, slave = os.openpty()
+    try:
+        os.write(master, f"{typed}\n".encode())
+        streams = {"stdin": slave, "stderr": slave, "stdout": subprocess.PIPE if is_piped else slave}
+        subprocess.run([PKN, *words], env=person.environment, timeout=2 * WAIT_SECONDS, check=True, **streams)
+        os.write(slave, b"<end>")
+        return read_until(master, "<end>")
+    finally:
+        os.close(master)
+        os.close(slave)
+
+
+@slow
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize(("typed", "gives"), [("y", True), ("", False)])
+def test_a_terminal_asks_an_upgraded_home_once_but_stops_no_script(tmp_path, typed, gives):
+    question = "Name your friends? [y/N]"
+    with running(carla := InsideNode("Carla", tmp_path)):
+        run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+        run(carla.inside.daemon.social.people.circles_changed(()))
+        assert question not in on_terminal(carla, "status", typed="y", is_piped=True)
+        assert question not in on_terminal(carla, "trust", did_key(Person("Bea").author), "--yes", typed="y")
+        assert carla.pkn("status")["leads"]["gives"] is None
+        assert question in on_terminal(carla, "status", typed=typed)
+        assert carla.pkn("status")["leads"]["gives"] is gives
+        assert question not in on_terminal(carla, "status", typed="y")
 
 
 @slow

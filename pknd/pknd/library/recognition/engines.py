@@ -19,6 +19,7 @@ from pknd.formats.recognition.speech import PUBLISHED, Whisper, find_ffmpeg
 from pknd.formats.recognition.steps import Step
 from pknd.library.contents.parts import part_reader
 from pknd.storage.config.settings import Config
+from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.store import Store
 
 T = TypeVar("T")
@@ -79,12 +80,12 @@ class Engines:
 
     def _languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
         """List the setting `lang`, and the languages of many texts on this machine."""
-        rows = db.execute(
-            "SELECT lang FROM document_total WHERE lang <> '' GROUP BY lang HAVING sum(documents) >= ?"
-            " AND sum(length) >= ? * (SELECT total(length) FROM document_total) ORDER BY sum(length) DESC",
-            (_LEAST_TEXTS, _LEAST_SHARE),
-        )
-        return tuple(dict.fromkeys((self._config().lang, *(lang for (lang,) in rows))))[:_MOST_LANGUAGES]
+        totals = language_totals(db)
+        min_length = _LEAST_SHARE * sum(length for _, _, length in totals)
+        common = [
+            lang for lang, texts, length in totals if lang and texts >= _LEAST_TEXTS and length >= min_length
+        ]
+        return tuple(dict.fromkeys((self._config().lang, *common)))[:_MOST_LANGUAGES]
 
     async def _model(self) -> Path:
         config = self._config()

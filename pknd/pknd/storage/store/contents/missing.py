@@ -40,8 +40,12 @@ def missing_contents(
 
 
 def missing_rows(db: sqlite3.Connection) -> list[int]:
-    """List the rows of all versions without content, from an index alone."""
-    return [row for (row,) in db.execute("SELECT record FROM payload WHERE NOT complete")]
+    """List the rows of all versions without content, from indexes alone. No lead's is fetched unasked."""
+    rows = db.execute(
+        "SELECT record FROM payload WHERE NOT complete AND +record NOT IN"
+        " (SELECT record.rowid FROM lead CROSS JOIN record INDEXED BY record_author USING (author))"
+    )
+    return [row for (row,) in rows]
 
 
 def missing_rows_of(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> list[int]:

@@ -11,7 +11,7 @@ from pkn_protocol.trust.quotas import Quota
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.retention import cut_records
 from pknd.storage.store.records.sums import held_of
-from pknd.storage.store.social.leads import leads_without_room
+from pknd.storage.store.social.leads import lead_lists, leads_without_room
 
 
 @value_class
@@ -56,10 +56,12 @@ class LeadQuota:
         if not cuts:
             return []
         spare = self.room - sum(self._sizes(db).values()) - self.room // SPARE_SHARE
+        # Those who were left out are no `leads`, although a list may still name them.
+        named = {author for listed in lead_lists(db) for author in listed.authors}
         return [
             author
             for author, before, is_left_out in cuts
-            if before < spare or not (is_left_out or author in self.leads)
+            if before < spare or author not in (named if is_left_out else self.leads)
         ]
 
     def _sizes(self, db: sqlite3.Connection) -> dict[AuthorId, int]:

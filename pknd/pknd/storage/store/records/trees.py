@@ -13,7 +13,7 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
 from pknd.storage.store.records.folder_names import readable_name
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
-from pknd.storage.store.records.lookup import Filter, filter_clauses
+from pknd.storage.store.records.lookup import VISIBLE, Filter, filter_clauses
 from pknd.storage.store.records.places import (
     FRONT,
     FRONT_NAMES,
@@ -79,7 +79,7 @@ class Used(NamedTuple):
 
 def used_by(db: sqlite3.Connection, me: AuthorId) -> Used:
     query = (
-        "SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND head AND shown),"
+        f"SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND {VISIBLE}),"
         " EXISTS (SELECT 1 FROM feed), EXISTS (SELECT 1 FROM record INDEXED BY record_period"
         " WHERE wire AND scope = ? AND author = ? AND head AND shown)"
     )
