@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
+import re
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urljoin
 
 import pytest
 from playwright.sync_api import expect
 
 from pkn_protocol.control.meaning import OFFER_MODEL, ModelOfferRequest
-from pkn_protocol.control.news import NEWS
+from pkn_protocol.control.news import FOLLOW_NEWS, NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
 from pknd.finding.search.peers.waiting import Round
 from pknd.formats.embedding.embedder import Embedder
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.store import Store
 from tests.support.chain import chain as chain
 from tests.support.chain import publish
 from tests.support.chromium import Visit
@@ -72,7 +77,12 @@ def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(chain):
         return [note["title"] for note in (*passing["because"], *passing["notes"])]
 
     assert suggested(question) == []
+    following = carla.control.lines(FOLLOW_NEWS)
+    next(following)
     turn_on(carla)
+    update = ThreadPoolExecutor(1).submit(next, following).result(timeout=30)
+    following.close()
+    assert PAID in [line["item"]["title"] for line in update["news"]["lines"]]
     assert reasons(carla)[PAID] == "question"
     assert suggested(question) == ["Vacation"]
     assert (suggested(german), suggested(toner)) == ([], ["Drucker"])
@@ -120,7 +130,7 @@ def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch
     visit = Visit(chromium, anna)
     page, held = visit.page, []
     page.route("**/search?*order=meaning*", lambda route: held.append(route))
-    page.goto(urljoin(page.url, f"/search?q={LEAVE}"))
+    page.goto(urljoin(page.url, f"/search?q={LEAVE}&since=week"))
     results = page.locator(".results > li")
     expect(page.locator("#ordering")).to_be_visible()
     expect(results).to_contain_text(BY_WORDS)
@@ -132,6 +142,30 @@ def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch
     page.mouse.move(0, 0)
     expect(results).to_contain_text(BY_MEANING)
     expect(page.locator("#ordering")).to_have_count(0)
+    visit.close()
+
+
+def test_waiting_longer_after_the_new_order_asks_the_peers_again(chain, chromium, monkeypatch):
+    anna, _, bea, _ = chain
+    publish(bea, VACATION)
+    publish(bea, SEEDS)
+    turn_on(anna)
+    asked = []
+
+    async def silent(env, connection, ask, **_):
+        asked.append(ask)
+        await asyncio.Event().wait()
+        yield
+
+    monkeypatch.setattr("pknd.finding.search.peers.waiting.ask_peer", silent)
+    visit = Visit(chromium, anna)
+    page = visit.page
+    page.goto(urljoin(page.url, f"/search?q={LEAVE}&wait=1"))
+    expect(page.locator(".results > li")).to_contain_text(BY_MEANING)
+    assert len(asked) == 1
+    page.get_by_role("link", name="Wait longer").click()
+    expect(page.get_by_role("link", name="Wait longer")).to_have_attribute("href", re.compile("wait=4"))
+    assert len(asked) == 2
     visit.close()
 
 
@@ -156,3 +190,17 @@ def test_the_model_is_offered_once_and_never_downloaded_unasked(chain, chromium)
     page.reload()
     expect(offer).to_have_count(0)
     visit.close()
+
+
+def test_a_full_disk_puts_the_offer_off(chain, monkeypatch):
+    anna = chain[0]
+    question = ModelOfferRequest(anna.pkn("ask", LEAVE, "--to", "private")["id"])
+    settle()
+
+    async def refuse(*_, **__):
+        raise DiskFull(anna.home)
+
+    with monkeypatch.context() as full:
+        full.setattr(Store, "write", refuse)
+        assert not anna.control.call(OFFER_MODEL, question).due
+    assert anna.control.call(OFFER_MODEL, question).due

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QueryRequest, QueryResult
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import FAR_HITS
+from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.meaning.service import Meaning
@@ -55,8 +56,9 @@ class PausedQueries:
         return resume if self._monotonic() - since < _PAUSED_SECONDS else None
 
     def _slot(self, request: QueryRequest) -> Slot[tuple[float, _Resume]]:
-        # A second try has what is left of the time.
-        return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS))
+        # A second try has what is left of the time, and "this week" begins later with each request.
+        day = request.since and request.since // DAY_MS
+        return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS, since=day))
 
 
 def hits_wanted(question: Question | None, limit: int) -> int:

@@ -236,7 +236,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         asking=asking,
         is_asking=is_asking,
         longer=2 * wait_ms // 1000,
-        waiting=lambda how: str(request.rel_url.update_query(wait=how)),
+        waiting=lambda how: str(request.rel_url.without_query_params("order").update_query(wait=how)),
         ordered=str(request.rel_url.update_query(order="meaning")),
         cursor=None if listed is None else listed.cursor,
         about=_shares(tag for one in found for tag in telling_tags(one.tags, getattr(one, "folder", ""))),

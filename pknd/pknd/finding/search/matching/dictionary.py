@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gzip
 from collections.abc import Collection
-from functools import lru_cache
+from functools import cache
 from importlib.resources import files
 
 from pkn_protocol.text.languages import STEMMERS
@@ -25,9 +25,12 @@ def is_listed(word: str, lang: str) -> bool:
     return f'"{word}"'.encode() in _word_list(lang)
 
 
-@lru_cache(maxsize=3)
+@cache
 def _word_list(lang: str) -> bytes:
-    """Load a dictionary as words between quotes, up to 6 MB. The library would keep tens of MB of objects."""
+    """Load a dictionary as words between quotes, up to 6 MB. The library would keep tens of MB of objects.
+
+    All stay loaded, since the accents of a single word can need six of them.
+    """
     listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
     return listed.translate(None, b"0123456789:,\n").replace("ß".encode(), b"ss")  # As normal words have it.
 

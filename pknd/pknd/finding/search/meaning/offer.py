@@ -12,6 +12,7 @@ from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.experts import SUGGESTION_LANGUAGE
 from pknd.finding.search.meaning.service import Meaning
 from pknd.library.references import find_item
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.index.index import is_mostly_english
 from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
@@ -31,7 +32,11 @@ class Offers:
             return ModelOffer(due=False)
         remembered = question if request.stays else b""
         if stored != remembered:
-            await self._store.write(partial(MODEL_OFFERED.put, value=remembered))
+            try:
+                await self._store.write(partial(MODEL_OFFERED.put, value=remembered))
+            except DiskFull:
+                # The question must still open, and the model would not fit.
+                return ModelOffer(due=False)
         return ModelOffer(due=True)
 
     async def end(self) -> None:

@@ -37,8 +37,8 @@ def make_question_news(db: sqlite3.Connection, question: Cid) -> None:
     note_arrivals(db, row)
     seq = last_arrival(db)
     db.execute("DELETE FROM arrival WHERE seq = ?", (seq,))
+    # Only a new row wakes those who follow the news.
+    db.execute("DELETE FROM news WHERE record = ?", row)
     db.execute(
-        "INSERT INTO news (seq, record, reason, about) VALUES (?, ?, 'question', ?)"
-        " ON CONFLICT (record) DO UPDATE SET seq = excluded.seq, reason = excluded.reason",
-        (seq, *row, question),
+        "INSERT INTO news (seq, record, reason, about) VALUES (?, ?, 'question', ?)", (seq, *row, question)
     )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gzip
+
 import pytest
 
 from bench.payloads import text_payload
@@ -69,3 +71,14 @@ def test_a_word_that_needs_no_accent_gets_no_other_meaning(db, anna):
     assert found("arteria") == found("materias") == set()
     assert found("arte") == {art, police}
     assert found("arte -policia") == {art}
+
+
+def test_a_home_in_five_languages_unpacks_no_dictionary_twice(db, anna, monkeypatch):
+    anna.join(db)
+    for lang, words in FREQUENT.items():
+        publish(db, anna, words, lang)
+    found = searching(db)
+    query = "securite policia informacao verita trophaen"
+    first = found(query)
+    monkeypatch.setattr(gzip, "decompress", lambda _: pytest.fail("a dictionary was unpacked again"))
+    assert found(query) == first != set()
