@@ -9,22 +9,28 @@ from __future__ import annotations
 import random
 import sqlite3
 import time
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.dealt import Person
-from bench.documents import notes, questions, texts
+from bench.documents import notes, questions
+from bench.payloads import text_payload
 from bench.report import Figure
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.second_try import final_result
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.lookup import lead_counts
 from pknd.storage.store.records.retention import database_bytes
@@ -36,6 +42,7 @@ from tests.support.machines import befriend
 _QUERIES = 60
 _HOUR_SECONDS = 3600
 _OWN_NOTES = 1000
+_NOTE_BYTES = 500
 _SYNC_SECONDS = 400
 
 
@@ -87,21 +94,31 @@ async def _write(home: Inside, written: Iterable[str]) -> None:
 
 async def _make_friends(carla: Inside, people: int, each: int) -> None:
     chance, now = random.Random(1), carla.now()
-    bodies = [Person("any").summary(text[:500], 0).body for text in texts()[1].values() if text.strip()]
+    # The first notes would begin as Anna's do.
+    drawn = islice(notes(_OWN_NOTES + people * each, size=_NOTE_BYTES).values(), _OWN_NOTES, None)
 
-    def store(db: sqlite3.Connection, records: Sequence[Record]) -> None:
+    def store(db: sqlite3.Connection, records: Sequence[Record], texts: Mapping[Cid, bytes]) -> None:
         set_opinion(db, records[0].author, Trust.TRUSTED, None, now)
         ingest_many(db, [Arrival(record) for record in records], now=now)
+        # Without the texts Carla would keep asking for them, and no hour would be idle.
+        put_payloads(db, carla.env.store.files, texts)
 
     for number in range(people):
         person = Person(f"Person {number}")
         sign = partial(sign_record, author=person.author, key=person.device_key, kind="note")
-        written = [
-            sign(time=now - chance.randrange(365 * 86_400_000), body=chance.choice(bodies))
-            for _ in range(each)
-        ]
-        await carla.env.store.write(partial(store, records=[person.device_record(), *written]))
+        records, texts = [person.device_record()], {}
+        for text in islice(drawn, each):
+            note = sign(time=now - chance.randrange(365 * 86_400_000), body=_summary(text))
+            records.append(note)
+            texts[note.id] = text.encode()
+        await carla.env.store.write(partial(store, records=records, texts=texts))
     await carla.daemon.social.people.circles_changed(())
+
+
+def _summary(text: str) -> Item:
+    title = text.partition("\n")[0]
+    sketch = make_sketch(analyse(item_text(title, text, None), "en"))
+    return Item(title, lang="en", sketch=sketch, payload=text_payload(text))
 
 
 async def _await_summaries(home: Inside, count: int) -> None:
