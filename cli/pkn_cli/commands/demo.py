@@ -14,7 +14,7 @@ from pkn_cli.browser import open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.demo import story
-from pkn_cli.demo.people import Person, Step, invented, print_step
+from pkn_cli.demo.people import Person, Step, invented
 from pkn_cli.demo.prompt import run_prompt
 from pkn_cli.output.advised import shell_command, unbroken
 from pkn_cli.output.progress import StatusLine
@@ -39,13 +39,13 @@ def demo(app: App, web: bool) -> None:
     if web and app.json:
         raise click.UsageError("--web and --json cannot be used together")
     steps: list[Step] = []
-    with invented(*story.NAMES, on_step=steps.append if app.json else _print_result) as people:
+    with invented(*story.NAMES, on_step=steps.append) as people:
         ada, chiara, bruno = people
         with StatusLine("starting three daemons with sample notes", enabled=not app.json):
             story.prepare(ada, chiara, bruno)
         if not app.json:
-            app.say(f"{story.OPENING}\n")
-        story.play(ada, chiara)
+            app.say(story.OPENING)
+        story.play(ada, chiara, Person.pkn if app.json else Person.pkn_on_screen)
         if web:
             open_page(ada.json("web", "--no-browser")["url"], help_command=_command_of(ada, "--help"))
         if not app.json:
@@ -56,20 +56,15 @@ def demo(app: App, web: bool) -> None:
         app.say("The daemons have stopped, and their folder is deleted.")
 
 
-def _print_result(step: Step) -> None:
-    """Leave out the advice, so that the story fits one screen."""
-    print_step(step._replace(notes=""))
-
-
 def _stay(app: App, people: list[Person], *, web: bool) -> None:
     """Keep the daemons running for as long as somebody can use them."""
     has_terminal = can_ask() and is_terminal(sys.stdout)
     if not (has_terminal or web):
         return
     if has_terminal:
-        app.say("Your turn, as ada, chiara or bruno. Try: bruno query sourdough")
-    app.say(f"In another terminal: {_command_of(people[0], 'news')}")
-    app.say("Ctrl-C ends the demo, and deletes it.")
+        app.say("\nType commands as ada, chiara or bruno, such as: bruno query sourdough")
+    app.say("Ctrl-C ends the demo, and deletes it. In another terminal:")
+    app.say(_command_of(people[0], "news"))
     with suppress(KeyboardInterrupt):
         if has_terminal:
             run_prompt(people)

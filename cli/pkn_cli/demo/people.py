@@ -109,9 +109,15 @@ class Person:
         if status != 0 and not may_fail:
             raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
         if show:
-            command = " ".join(["pkn", *map(self._shortened, words)])
-            self._on_step(Step(self.name, command, output, errors))
+            self._on_step(Step(self.name, self._as_typed(words), output, errors))
         return output
+
+    def pkn_on_screen(self, *words: str) -> None:
+        """Show a command, and let it fit its result to the user's terminal. Its advice is left out."""
+        click.echo(bold(f"{self.name} $ {self._as_typed(words)}"))
+        status, _, errors = self._run(words, "", stdout=None)
+        if status != 0:
+            raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
 
     def json(self, *words: str, text: str = "") -> dict[str, Any]:
         """Return the JSON of a command, without showing it."""
@@ -126,8 +132,10 @@ class Person:
         lines = log.read_text("utf-8", "replace").splitlines() if log.exists() else []
         return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_LINES:]])
 
-    def _run(self, words: Sequence[str], text: str) -> tuple[int, str, str]:
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    def _run(
+        self, words: Sequence[str], text: str, *, stdout: int | None = subprocess.PIPE
+    ) -> tuple[int, str, str]:
+        pipes = {"stdin": subprocess.PIPE, "stdout": stdout, "stderr": subprocess.PIPE}
         # Apart, so that Ctrl-C reaches only the demo, which decides when a command may end.
         with system.start_apart([*self.program, *words], environment=self.environment, **pipes) as process:
             try:
@@ -137,7 +145,10 @@ class Person:
             finally:
                 process.kill()
                 process.wait()
-        return process.returncode, output.decode("utf-8", "replace"), errors.decode("utf-8", "replace")
+        return process.returncode, (output or b"").decode(errors="replace"), errors.decode(errors="replace")
+
+    def _as_typed(self, words: Sequence[str]) -> str:
+        return " ".join(["pkn", *map(self._shortened, words)])
 
     def _shortened(self, word: str) -> str:
         """Write a word as the person would type it."""

@@ -21,6 +21,7 @@ def run_prompt(people: Sequence[Person]) -> None:
     with suppress(ImportError):  # It gives the line a history. Windows' console has its own.
         import readline  # noqa: F401
 
+    person = people[0]
     while True:
         try:
             words = words_of(input("demo> "))
@@ -33,7 +34,7 @@ def run_prompt(people: Sequence[Person]) -> None:
         if words and words[0] in _LEAVING:
             return
         if words:
-            _run_line(people, words)
+            person = _run_line(people, person, words)
 
 
 def words_of(line: str, *, separator: str = os.sep) -> list[str]:
@@ -45,13 +46,15 @@ def words_of(line: str, *, separator: str = os.sep) -> list[str]:
     return list(splitter)
 
 
-def _run_line(people: Sequence[Person], words: list[str]) -> None:
+def _run_line(people: Sequence[Person], previous: Person, words: list[str]) -> Person:
+    """Run a line, and return its person. A pasted hint begins with pkn, and is for the previous one."""
     by_name = {person.name.lower(): person for person in people}
-    person = by_name.get(words[0].lower())
+    person = previous if words[0] == "pkn" else by_name.get(words[0].lower())
     if person is None:
         click.echo(f"Begin with one of {', '.join(by_name)} in place of pkn, as in: ada list")
-        return
+        return previous
     arguments = words[2:] if words[1:2] == ["pkn"] else words[1:]
     # Ctrl-C reaches the command itself, and then ends only that.
     with suppress(KeyboardInterrupt), uninterrupted():
         subprocess.run([*person.program, *arguments], env=person.environment, check=False)
+    return person

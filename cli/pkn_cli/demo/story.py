@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from pkn_cli.demo.people import Person, together, wait_for
 
 NAMES = ("Ada", "Chiara", "Bruno")
 OPENING = "Chiara is a friend of Ada and of Bruno. Ada has never heard of Bruno."
-_NOTE = "The hangar key is behind the windsock."
+_NOTE = "The key is behind the windsock."
 _QUERY = ("dandelion", "parachute", "--limit", "1")
 """Only Bruno has written about this."""
 
@@ -25,12 +27,13 @@ def prepare(ada: Person, chiara: Person, bruno: Person) -> None:
     wait_for("Bruno's note to reach Ada", lambda: _finds(ada, *_QUERY))
 
 
-def play(ada: Person, chiara: Person) -> None:
-    chiara.pkn("peers")
-    ada.pkn("publish", "-m", _NOTE)
+def play(ada: Person, chiara: Person, show: Callable[..., object]) -> None:
+    """Play the story. `show` runs a person's command."""
+    show(chiara, "peers")
+    show(ada, "publish", "-m", _NOTE)
     wait_for("Ada's note to reach Chiara", lambda: _finds(chiara, "windsock", "--local"))
-    chiara.pkn("query", "windsock")
-    ada.pkn("query", *_QUERY)
+    show(chiara, "query", "windsock")
+    show(ada, "query", *_QUERY)
 
 
 def _start_with_garden(person: Person) -> None:

@@ -28,6 +28,8 @@ def state_lines(conversation: Conversation | None) -> Iterator[str]:
     elif conversation.edited_solution and conversation.own:
         command = typed("comment {} --solved", item_ref(conversation.edited_solution))
         yield f"the solution was edited, which ended your mark; to mark it again: {command}"
+    elif conversation.state == "answered" and conversation.own:
+        yield f"to mark the answer that solved it: {typed('comment ANSWER --solved')}"
     yield from (harmless(way.words) for way in conversation.progress)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -97,7 +98,7 @@ def short_demo(temporary: Path, *words: str, **streams):
 def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Path) -> None:
     with short_demo(tmp_path, stdout=PIPE) as demo:
         shown = demo.communicate(timeout=MOST_SECONDS)[0]
-    assert demo.returncode == 0 and len(shown.splitlines()) <= 24
+    assert demo.returncode == 0 and len(shown.splitlines()) <= 20, "a terminal adds four lines"
     _, peers, published, received, far = shown.split(" $ pkn ")
     assert peers.count("trusted  online") == 2
     assert "to trusted: 1 person" in published
@@ -108,10 +109,16 @@ def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Pa
 @pytest.mark.slow
 @pytest.mark.needs("posix")
 def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path: Path) -> None:
+    termios = pytest.importorskip("termios")
     master, slave = os.openpty()
+    termios.tcsetwinsize(slave, (24, 80))
     with short_demo(tmp_path, "--web", stdin=slave, stdout=slave, stderr=slave) as demo:
         os.close(slave)
         shown = read_until(master, "demo> ")
+        story = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", shown[shown.index("Chiara is") :])
+        # A status line is overwritten. Only `--web` prints an address.
+        lines = [line.rpartition("\r")[2] for line in story.split("\r\n") if "/enter/" not in line]
+        assert all(len(line) <= 80 for line in lines if "--home" not in line)
         assert "In another terminal" in shown and ":7868/" not in shown
         connections = [
             connection for daemon in daemons_in(tmp_path) for connection in daemon.net_connections()
@@ -120,6 +127,8 @@ def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path
         assert {connection.type for connection in connections} == {socket.SOCK_STREAM}
         os.write(master, b"bruno query nail varnish\n")
         assert "A sourdough that travels" in read_until(master, "results? in")
+        os.write(master, b"pkn id\n")
+        assert "Bruno" in read_until(master, "fingerprint.*\n(?s:.*)demo> ")
         os.write(master, b"dora list\n")
         read_until(master, "Begin with one of ada, chiara, bruno")
         demo.send_signal(signal.SIGHUP)
