@@ -188,6 +188,16 @@ def test_passages_and_late_words_come_from_the_holder(chain):
 
 
 @slow
+def test_a_prefix_is_not_corrected_to_a_word_of_the_summaries(chain):
+    anna, _, bea, _ = chain
+    filler = " ".join(f"word{number}" for number in range(200))
+    publish(bea, f"# Capsules\n\n{filler}\n\nThe reentry is hot.\n")
+    for number in range(3):
+        publish(bea, f"# Recent work {number}\n\nOn wings of kind {number}.\n")
+    assert anna.titles("reent*", "--timeout", "30") == ["Capsules"]
+
+
+@slow
 def test_leads_in_a_small_home_leave_the_users_own_note_in_its_place(chain):
     anna, _, bea, _ = chain
     filler = " ".join(f"step{number}" for number in range(150))

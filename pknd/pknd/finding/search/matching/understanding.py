@@ -199,7 +199,9 @@ def understand(
     corrects = not as_typed and len(unknown) <= MOST_WORDS
     sought = unknown if suggests else _possible_slips(query, unknown) if corrects else []
     meant = suggestions(db, index, query, sought, langs, wanted, text_of)
-    corrected = _mistyped(query, meant) if corrects else ()
+    # A prefix is no slip. Its whole word may stand in a text that only a peer has.
+    whole_words = [word for word in meant if word.suggestion.word not in completions]
+    corrected = _mistyped(query, whole_words) if corrects else ()
     for one in corrected:
         more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
         query, wider = query.also_matching(*more), wider and wider.also_matching(*more)

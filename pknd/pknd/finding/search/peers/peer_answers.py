@@ -75,9 +75,6 @@ class PeerAnswers:
                     state.claims[cid] = hit.detail.corrected
             elif cid in state.ranks:
                 state.enter(state.held[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
-                if hit.detail and hit.record.author in view.leads and cid not in state.searched:
-                    # The summary here has ranked higher, but only the holder knows passage and page.
-                    state.claims.setdefault(cid, hit.detail.corrected)
         return {cid: state.ranks[cid].score for hit in found if (cid := hit.record.id) in state.ranks}
 
     def _matches(
@@ -129,7 +126,9 @@ class PeerAnswers:
             if claim and record.author != peer:
                 # A claim must not borrow the standing of a nearer author.
                 rank = min(rank, outsiders.supplied(rank, peer), key=lambda factors: factors.score)
-            if before is None or rank.score > before.score:
+            # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
+            is_estimate = record.author in view.leads and cid not in state.claims
+            if before is None or rank.score > before.score or (claim and is_estimate):
                 found[cid] = replace(match, rank=rank)
         return found
 
