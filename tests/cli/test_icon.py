@@ -116,7 +116,6 @@ def test_the_daemon_keeps_no_pipe_of_the_click(account, click):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("dunst")
 def test_without_a_browser_the_desktop_shows_the_reason(account, click, desktop):
     account.add_program("browser", "exit 1")
     account.environment["DBUS_SESSION_BUS_ADDRESS"] = desktop.environment["DBUS_SESSION_BUS_ADDRESS"]
@@ -163,7 +162,6 @@ def test_an_update_that_cannot_reach_systemd_keeps_the_start_at_login(account, c
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(account, click, chromium):
     page = chromium.new_context().new_page()
     hold = [sys.executable, "-c", _HOLD_HOME, account.home]

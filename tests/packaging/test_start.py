@@ -107,7 +107,6 @@ def test_a_python_with_an_old_sqlite_is_passed_over(tmp_path, monkeypatch, has_f
 
 @pytest.mark.long
 @pytest.mark.timeout(1500)
-@pytest.mark.needs("dunst")
 @pytest.mark.needs("gio")
 @pytest.mark.needs("desktop-file-validate")
 def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path, desktop):

@@ -70,7 +70,6 @@ def laptop(tmp_path: Path, hosts: tuple[Host, Host]) -> Iterator[Laptop]:
         yield made
 
 
-@pytest.mark.needs("chromium")
 def test_a_colleague_installs_joins_hears_updates_and_uninstalls(
     setup: Path, laptop: Laptop, hosts: tuple[Host, Host]
 ) -> None:

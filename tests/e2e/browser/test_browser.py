@@ -17,7 +17,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 from tests.support.writing import markdown
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 Friends = tuple[InsideNode, InsideNode]
 
 

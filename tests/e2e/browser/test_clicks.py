@@ -18,7 +18,7 @@ from tests.support.chromium import whole_chromium as whole_chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 WINDOW = {"width": 1400, "height": 500}
 STEPS = "".join(f"## Step {n}\n\n{'Sand the wing with care. ' * 30}End of {n}.\n\n" for n in range(40))

@@ -13,7 +13,7 @@ from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 
 def test_a_link_to_a_heading_opens_from_a_chat(chromium: Browser, tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from tests.support.inside_node import InsideNode
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
+pytestmark = pytest.mark.long
 FILES = {"bikes.md": "# Bikes", "hr/leave.md": "# Leave", "it/vpn.md": "# VPN", "zoo.md": "# Zoo"}
 
 

@@ -15,7 +15,7 @@ from tests.support.folders import write
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 OLD, NEW = bytes(range(256)), bytes(range(200))
 BOOK: dict[str, str | bytes] = {

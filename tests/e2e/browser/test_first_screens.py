@@ -15,7 +15,7 @@ from tests.support.harness import WAIT_SECONDS, Node, running, wait_for
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
+pytestmark = pytest.mark.long
 FILM_BYTES = 8 * 1024 * 1024
 
 

@@ -13,7 +13,7 @@ from tests.support.harness import WAIT_SECONDS, Node, running, trust_each_other,
 
 __all__ = ["chromium", "whole_chromium"]
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
+pytestmark = pytest.mark.long
 WAIT_MS = WAIT_SECONDS * 1000
 # The daemon has no desktop here, so the browser stands in.
 NOTED = "Notification = class extends Notification { constructor(t, o) { super(t, o); raised(t) } }"

@@ -14,7 +14,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.recordings import VTT, sound
 from tests.support.writing import tab
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 
 def test_a_result_opens_the_recording_which_then_resumes(chromium: Browser, tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.sizes import sizes
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 TABLE = "| Resin | Use |\n|---|---|\n| E20 | " + "Wing skins and spar caps. " * 9 + "|\n\n"
 TEXT = f"# Laminating\n\n{TABLE}" + "## Mould\n\nWax the mould with care.\n\n" * 6 + TABLE

@@ -13,7 +13,7 @@ from tests.support.lan import HostNode, local_network
 from tests.support.photos import photo
 from tests.support.writing import visual
 
-pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.needs("chromium")]
+pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
 
 SITE = "https://10.77.0.1:7869"
 MOBILE: dict[str, Any] = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}

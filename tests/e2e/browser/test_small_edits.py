@@ -14,7 +14,7 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 from tests.support.writing import caret_behind, markdown, select, tab, team_page, visual
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+pytestmark = pytest.mark.slow
 
 RULES = "".join(f"Rule {number}: book the **tunnel** a week ahead.\n\n" for number in range(120))
 

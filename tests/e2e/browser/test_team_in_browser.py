@@ -13,7 +13,7 @@ from tests.support.harness import Node, running, wait_for
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
+pytestmark = pytest.mark.long
 AERO, PEOPLE = "/circle?name=aero", "/circle/people?name=aero"
 
 

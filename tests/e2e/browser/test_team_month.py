@@ -20,7 +20,7 @@ from tests.support.writing import caret_behind, choose, paste, visual
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 HANDBOOK = Path(__file__).parents[3] / "demo" / "handbook"
 AERO = "/circle?name=aero"
 FROM_WORD = (

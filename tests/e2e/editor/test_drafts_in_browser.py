@@ -16,8 +16,6 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 from tests.support.writing import caret_behind, done, markdown, tab, team_page, visual
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
-
 TEXT = "# Wifi\n\nFirst line.\n\nSecond line.\n\nThird line.\n"
 # A draft with a file, as release 0.4.0 kept it.
 OLD_DRAFT = """(draft) => new Promise((done) => {

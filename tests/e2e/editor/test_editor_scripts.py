@@ -15,7 +15,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.photos import photo
 from tests.support.writing import markdown
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+pytestmark = pytest.mark.slow
 
 
 def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: Path) -> None:

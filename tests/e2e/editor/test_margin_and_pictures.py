@@ -17,7 +17,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 from tests.support.writing import caret_behind, done, markdown, select, tab, team_page, visual
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor"), pytest.mark.slow]
+pytestmark = pytest.mark.slow
 
 TEXT = """# Laminating
 

@@ -20,7 +20,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 from tests.support.writing import caret_behind, choose, markdown, paste, select, visual
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+pytestmark = pytest.mark.slow
 
 NEW = """\
 Ask @Bruno **first**, and read [[Safety rules]]. It costs 2 * 3_000 at [the shop](https://example.org/shop).

@@ -18,8 +18,6 @@ from tests.support.live import apart, delay
 from tests.support.photos import photo
 from tests.support.writing import caret_behind, done, markdown, paste, select, tab, team_page, visual
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
-
 SHARED = "# Minutes\n\nHeat it  __slowly__.\n\n* Oven\n* Pump\n\n|Who|Day|\n|-|-|\n|Tom|Friday|\n\nThe end.\n"
 OWN = SHARED.replace("Pump", "Pump %%secret one%%")
 # Does what the End key does, in the instant before a colleague's typing arrives.

@@ -20,7 +20,7 @@ from tests.support.large_files import MB, on_disk, progress
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("ffmpeg")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("ffmpeg")]
 
 CLIP_SECONDS = 1
 MOST_GROWTH = 64 * MB

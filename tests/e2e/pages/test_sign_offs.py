@@ -218,7 +218,6 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
 
 
 @pytest.mark.long
-@pytest.mark.needs("chromium")
 def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium: Browser) -> None:
     anna, bruno, chiara, item = team
     with closing(Visit(chromium, anna)) as asking, closing(Visit(chromium, bruno)) as reading:
@@ -270,7 +269,6 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
 
 
 @pytest.mark.long
-@pytest.mark.needs("chromium")
 def test_a_signature_is_for_the_page_and_text_that_a_click_showed(team: Team, chromium: Browser) -> None:
     anna, bruno, _, item = team
     other = anna.publish("# Fares\n\nUp to 100 euros.\n", *AS_PAGE)

@@ -102,7 +102,6 @@ def test_a_solved_question_comes_first_and_is_named_to_the_next_asker(three) -> 
     assert [hit["title"] for hit in hits].count(words) == 2
 
 
-@pytest.mark.needs("chromium")
 def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None:
     anna, carla, _ = three
     carla.publish("# Insulation tests\n\nUse a megohmmeter [1][[Meters]].", "--to", "private")
@@ -142,7 +141,6 @@ def test_colleagues_hear_of_what_is_addressed_to_them(three: list[InsideNode]) -
     assert news(chris) == {("comment", "Who has the key?")}
 
 
-@pytest.mark.needs("chromium")
 def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: Browser) -> None:
     anna, carla, chris = three
     carla.pkn("config", "set", "default_audience", "public")

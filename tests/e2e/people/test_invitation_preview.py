@@ -54,7 +54,6 @@ def test_a_terminal_asks_both_sides(people: People, tmp_path: Path, monkeypatch:
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_browser_asks_both_sides(people: People, chromium: Browser) -> None:
     anna, guest = people
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, guest)) as theirs:

@@ -295,7 +295,6 @@ def test_release_0_6_takes_part_in_any_place(tmp_path, old):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_whole_story_in_three_browsers(three, chromium):
     visits = [Visit(chromium, node) for node in three]
     anna, carla, bea = (visit.page for visit in visits)

@@ -187,7 +187,6 @@ def test_a_released_program_sees_ordinary_questions_and_comments(tmp_path: Path,
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_all_three_consent_in_the_browser(three: Three, chromium: Browser) -> None:
     visits = [Visit(chromium, node) for node in three]
     anna, carla, bea = (one.page for one in visits)

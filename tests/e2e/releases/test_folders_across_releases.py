@@ -14,7 +14,7 @@ from tests.support.released import ReleasedNode
 
 __all__ = ["chromium"]
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("release"), pytest.mark.needs("chromium")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("release")]
 
 
 def test_the_last_release_follows_a_folder(chromium: Browser, tmp_path: Path) -> None:

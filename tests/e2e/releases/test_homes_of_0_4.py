@@ -66,8 +66,6 @@ def test_the_section_the_trash_the_erasures_and_the_signatures_last(team, tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
-@pytest.mark.needs("editor")
 def test_the_shared_draft_opens_and_can_be_published(chromium, team):
     anna, bruno = team
     minutes = anna.pkn("show", "Minutes")

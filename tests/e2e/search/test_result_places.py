@@ -84,7 +84,6 @@ def test_a_released_home_gets_its_passages(tmp_path: Path) -> None:
         assert old.titles("values") == ["About us"]
 
 
-@pytest.mark.needs("chromium")
 def test_a_click_on_a_result_shows_its_passage(chromium: Browser, tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
@@ -108,7 +107,6 @@ def test_the_end_of_a_very_long_text_is_found(tmp_path: Path) -> None:
         assert anna.titles('"word with the locker"') == []
 
 
-@pytest.mark.needs("chromium")
 @pytest.mark.needs("model")
 def test_one_click_repeats_a_search_by_meaning(
     chromium: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -79,7 +79,6 @@ def test_json_names_the_deletions_that_have_not_left(apart):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_a_public_retraction_waits_for_a_receipt(apart, chromium):
     anna, bruno, _ = apart
     first, second = (anna.publish(text, "--to", "public") for text in ("# Tail", "# Nose"))
@@ -149,7 +148,6 @@ def test_down_warns_until_a_colleague_on_0_4_has_all(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_marks_go_without_a_reload(apart, chromium):
     anna, bruno, page = apart
     anna.pkn("edit", page, "--title", "Long wings")

@@ -120,7 +120,6 @@ def test_a_mailbox_is_never_imported(people, drive):
     assert [item["title"] for item in anna.pkn("list")["items"]] == ["Wings"]
 
 
-@pytest.mark.needs("chromium")
 def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
     anna, bruno = people
     anna.pkn("team", "new", "aero")
@@ -157,7 +156,6 @@ async def test_the_first_visit_asks_a_guest_for_the_place(tmp_path):
         assert "was reached" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
 
 
-@pytest.mark.needs("chromium")
 def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromium):
     with running(lost := InsideNode("Anna", tmp_path)):
         lost.pkn("team", "new", "aero")
@@ -189,7 +187,6 @@ def open_mailbox(page):
     page.get_by_role("link", name="Mailbox", exact=True).first.click()
 
 
-@pytest.mark.needs("chromium")
 def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, drive, tmp_path, chromium):
     anna, bruno = people
     (new := tmp_path / "new").mkdir()
@@ -248,7 +245,6 @@ def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, dri
     assert anna.titles("handover") == ["Handover"] and "circle-withheld" not in alerts(anna)
 
 
-@pytest.mark.needs("chromium")
 def test_late_requests_wait_for_the_admin_and_the_guests_see_their_state(people, drive, tmp_path, chromium):
     anna, bruno = people
     chiara = InsideNode("Chiara", tmp_path)

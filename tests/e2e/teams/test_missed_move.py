@@ -16,7 +16,6 @@ from tests.support.writing import team_page
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_draft_shows_its_picture_and_publishes_it_for_the_new_team(tmp_path, chromium):
     picture_of("Plan", (200, 120)).save(tmp_path / "plan.png")
     (text := tmp_path / "wings.md").write_text("# Wings\n\nLong.\n\n![plan](plan.png)\n")

@@ -129,7 +129,6 @@ def test_nothing_of_other_people_runs_on_the_site(ann: InsideNode, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.needs("chromium")
 def test_the_search_works_without_a_server(ann: InsideNode, chromium: Browser, tmp_path: Path) -> None:
     ann.pkn("export", "site", str(tmp_path))
     page = chromium.new_page()

@@ -28,7 +28,6 @@ def _short_pauses(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("dunst")
 async def test_a_click_opens_the_comment_and_the_browser_stays_silent(tmp_path, desktop, monkeypatch):
     # On a new machine, dunst first builds its cache of fonts.
     monkeypatch.setattr("pkn_system.notifiers.session_bus.ANSWER_SECONDS", WAIT_SECONDS)
@@ -51,7 +50,6 @@ async def test_a_click_opens_the_comment_and_the_browser_stays_silent(tmp_path, 
 
 
 @pytest.mark.slow
-@pytest.mark.needs("dunst")
 async def test_a_late_restarted_or_hanging_service_stops_nothing(tmp_path, desktop):
     async with wiki(tmp_path, "Anna", "Ben") as (anna, ben):
         item = await page(anna, "# Plan")
