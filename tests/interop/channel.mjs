@@ -14,7 +14,7 @@ const MOST_GRAFTED = 256
 const MOST_WANTED = 16384
 const COUNT = 2 ** 40
 const TIME = 2 ** 48
-const MOST_BYTES = { a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024, fetch: 32768, records: 262144, query: 65536, answers: 262144 }
+const MOST_BYTES = { leads: 65536, a: 32768, g: 4096, x: 1024, p: 262144, w: 524288, c: 1024, s: 1024, fetch: 32768, records: 262144, query: 65536, answers: 262144 }
 const bytes = hex => Uint8Array.from(Buffer.from(hex, 'hex'))
 const hex = data => Buffer.from(data).toString('hex')
 const sha256 = (...parts) => createHash('sha256').update(Buffer.concat(parts)).digest()
@@ -116,6 +116,7 @@ const readers = {
     ...{ as_typed: flag(x.as_typed), dated_from: x.from ?? null, dated_until: x.until ?? null, public: flag(x.public) }
   }),
   answers: x => ({ type: 'answers', hits: readHits(x), asked: integer(x.asked, 0, 1024), more: flag(x.more), partial: flag(x.partial), cut: flag(x.cut) }),
+  leads: ({ a }) => ({ type: 'leads', authors: list(a, 1024).map(author => hex(binary(author, 32))) }),
   s: ({ n }) => ({ type: 'same', number: integer(n, 1, COUNT) })
 }
 
@@ -174,6 +175,7 @@ const writers = {
     ...present({ as_typed: x.as_typed, from: x.dated_from, until: x.dated_until, public: x.public })
   }),
   answers: x => ({ t: 'answers', r: 1, ...writeHits(x.hits), asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }) }),
+  leads: x => ({ t: 'leads', a: x.authors.map(bytes) }),
   same: x => ({ t: 's', n: x.number })
 }
 
