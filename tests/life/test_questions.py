@@ -6,6 +6,7 @@ Anna asks Carla and her team "lab", whose admin is Dora. Carla asks Bea, or Bea'
 import os
 import random
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -65,7 +66,8 @@ class Life:
         self.laptop = InsideNode("Carla", folder / "laptop")
         self.nodes = [self.anna, self.carla, self.dora, self.bea, self.laptop]
         self.asked, self.answers, self.replies, self.asides = [], [], [], []
-        self.backed_up, self.taken = set(), Counter()
+        self.backed_up = set()
+        self.taken: Counter[Callable[..., object]] = Counter()
         self.erased = []
 
     def begin(self):

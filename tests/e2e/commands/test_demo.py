@@ -39,7 +39,12 @@ STEPS = {
     "Bruno's note on the kingfisher is for those": ("in none of Chiara's",),
     "Bea works elsewhere, and only Chiara knows her": ("~Bea (claimed) · through Chiara", "behind the panel"),
     "Ada's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
-    "Bea's pkn shows her a private note": ('your note "Workshop log"', "drill a hole", "Ada, through Chiara", "Thanks"),
+    "Bea's pkn shows her a private note": (
+        'your note "Workshop log"',
+        "drill a hole",
+        "Ada, through Chiara",
+        "Thanks",
+    ),
     "Later Bruno has the same trouble": ("solved", "Bea", "Workshop log"),
     "Bruno edits a page of Ada's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
     "Ada founds a team": ("pkn invite --team aero", "pkn join PKN"),

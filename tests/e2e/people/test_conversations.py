@@ -259,8 +259,14 @@ def test_a_home_view_searches_for_few_hints(four, monkeypatch):
     run(questions.waiting())
     bea.publish("# Diary\n\nRain.", "--to", "private")
     settle()
-    made, row = [], QuestionList._row
-    monkeypatch.setattr(QuestionList, "_row", lambda *given, **how: made.append(how) or row(*given, **how))
+    made = []
+    row = QuestionList._row
+
+    def counted_row(*given, **how):
+        made.append(how)
+        return row(*given, **how)
+
+    monkeypatch.setattr(QuestionList, "_row", counted_row)
     first = run(questions.most_urgent(None, 5))[0]
     assert (first.item, first.act) == (referral, "send-note")
     assert made == [{"with_hints": True}] * 12
@@ -272,10 +278,14 @@ def test_the_relay_plans_only_what_has_changed(four, monkeypatch):
     _, carla, _, bea = four
     keep_note(four)
     question, referral = pass_on(four)
-    planned, plan = [], Relay._plan
-    monkeypatch.setattr(
-        Relay, "_plan", lambda self, db, subject: planned.append(subject) or plan(self, db, subject)
-    )
+    planned = []
+    plan = Relay._plan
+
+    def counted_plan(self, db, subject):
+        planned.append(subject)
+        return plan(self, db, subject)
+
+    monkeypatch.setattr(Relay, "_plan", counted_plan)
     for node in four:
         do(node, "comment", node.publish("# Diary\n\nRain.", "--to", "private"), "And wind.")
     assert not planned
@@ -322,8 +332,8 @@ def test_release_0_7_takes_part_in_any_place(tmp_path, old):
             wait_for("the state", lambda: not rows(bea))
         assert len(comments(bea, referral)) == 2
         bea.pkn("retract", answer, "--yes")
-        for node in (anna, carla, dora):
-            wait_for(f"the end at {node.name}", lambda node=node: "Repair log" not in str(node.pkn("list")))
+        readers = (anna, carla, dora)
+        wait_for("its end", lambda: all("Repair log" not in str(node.pkn("list")) for node in readers))
         if old == "Anna":
             # Her release has stored Carla's status without effect.
             anna.stop()

@@ -83,11 +83,12 @@ def test_the_editor_keeps_the_text(anna, tmp_path, monkeypatch):
     item = anna.pkn("publish", "-m", "# Lunch\n\nWhere?\n")["item"]
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
-    def edit(script: str) -> str:
+    def edit(script):
         monkeypatch.setitem(anna.environment, "VISUAL", f"edit() {{ {script}; }}; edit")
         return anna.run("edit", item).stderr
 
-    kept = Path(re.search(r"your text is in (\S+?\.md)", edit('echo Minutes > "$1"; exit 1'))[1])
+    [named] = re.findall(r"your text is in (\S+?\.md)", edit('echo Minutes > "$1"; exit 1'))
+    kept = Path(named)
     assert kept.read_text() == "Minutes\n"
     assert kept.stat().st_mode & 0o077 == kept.parent.stat().st_mode & 0o077 == 0
     assert "--wait" in edit(":")
@@ -109,7 +110,7 @@ def test_an_upgraded_home_knows_its_ignored_files_and_made_titles(tmp_path):
         item = old.pkn("publish", "-m", "The **code** is 4711")["item"]
     write(notes, {"copy.md": files["journal/day.md"], "soup.md": "# Soup\n"})
     with running(new):
-        wait_for("the new note", lambda: new.query("soup"))
+        wait_for("the new note", lambda: bool(new.query("soup")))
         wait_for("the copy to wait", lambda: "copy.md waits" in new.run("follow").stderr)
         assert not new.query("insufferable")
         assert len(new.pkn("history", "Bread")["versions"]) == 1

@@ -41,7 +41,8 @@ def _patience_for_a_busy_machine(monkeypatch):
 @pytest.fixture
 def embedded(monkeypatch):
     """Collect the titles that any daemon's model gets."""
-    titles, embed = [], Embedder.embed
+    titles: list[str] = []
+    embed = Embedder.embed
 
     def noting(self, texts):
         titles.extend(title for title, *_ in texts if title)
@@ -54,7 +55,7 @@ def embedded(monkeypatch):
 def turn_on(*people):
     for person in people:
         person.pkn("config", "set", "meaning", "english")
-        wait_for("the model", lambda person=person: person.pkn("status")["meaning"]["ready"])
+    wait_for("the models", lambda: all(person.pkn("status")["meaning"]["ready"] for person in people))
     settle()
 
 

@@ -339,8 +339,16 @@ def on_terminal(person, *words, typed, is_piped=False):
     master, slave = os.openpty()
     try:
         os.write(master, f"{typed}\n".encode())
-        streams = {"stdin": slave, "stderr": slave, "stdout": subprocess.PIPE if is_piped else slave}
-        subprocess.run([PKN, *words], env=person.environment, timeout=2 * WAIT_SECONDS, check=True, **streams)
+        stdout = subprocess.PIPE if is_piped else slave
+        subprocess.run(
+            [PKN, *words],
+            env=person.environment,
+            timeout=2 * WAIT_SECONDS,
+            check=True,
+            stdin=slave,
+            stdout=stdout,
+            stderr=slave,
+        )
         os.write(slave, b"<end>")
         return read_until(master, "<end>")
     finally:

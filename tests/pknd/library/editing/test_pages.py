@@ -304,7 +304,8 @@ async def test_an_edit_does_not_make_a_colleagues_page_ones_own(tmp_path: Path) 
         cutting = await library.editing.cut(own, CutRequest(text="The door"))
         assert cutting.audience == CIRCLE
         moved = library.readers.change(cutting.id, ReadersRequest("public", confirmed=True))
-        assert (await moved).published.audience == "public"
+        published = (await moved).published
+        assert published is not None and published.audience == "public"
 
 
 @pytest.mark.slow
@@ -324,4 +325,4 @@ async def test_a_sections_page_is_cut_for_that_section_and_merged_back(tmp_path:
         await settle()
         assert (await seen(anna.daemon, cutting.id)).audience == "board"
         await anna.daemon.library.editing.merge(pay, MergeRequest(others=(cutting.id,)), timeout_s=5)
-        assert "In May." in (await seen(anna.daemon, pay)).text
+        assert "In May." in ((await seen(anna.daemon, pay)).text or "")

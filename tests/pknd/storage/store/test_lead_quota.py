@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.trust.leads import LeadList
 from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.social.leads import put_lead_list
@@ -14,7 +15,7 @@ def test_a_lead_without_room_is_forgotten_with_the_list_that_named_them(db):
     quota = LeadQuota(room=1000)
 
     def name(*authors):
-        put_lead_list(db, LeadList(partner.author, partner.device.public, NOW, authors))
+        put_lead_list(db, LeadList(partner.author, DeviceId(partner.device.public), NOW, authors))
 
     name(first, second)
     quota.note_cuts(db, [first, second], left_out=[first, second])

@@ -153,7 +153,7 @@ async def test_the_memory_is_bounded(tmp_path, monkeypatch):
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {".gitignore": "*.log\n"})
 
-    def rows() -> int:
+    def rows():
         return ann.env.store.read_now(lambda db: db.execute("SELECT count(*) FROM kept_back").fetchone()[0])
 
     async with ann.running():
