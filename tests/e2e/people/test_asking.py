@@ -118,7 +118,7 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     page.keyboard.type("insulation megohm")
     expect(notes).to_have_text(["Insulation tests"])
     notes.click()
-    page.get_by_role("button", name="Send to Anna").click()
+    page.get_by_role("button", name="Send for Anna only").click()
     page.wait_for_url(f"**/items/{question}*")
     settle()
     assert "Insulation tests" in anna.titles("megohmmeter", "--local")

@@ -77,10 +77,10 @@ async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna)
     async with phone_of(anna) as phone, phone_of(anna, pairs=False) as stranger:
         for method, route in routes:
             path = re.sub(r"\{\w+(?::(\w+))?[^/]*\}", lambda part: part[1] or "1", route)
-            status, page = await (stranger.get(path) if method == "GET" else posted(stranger, path))
+            status, page = await (stranger.get(path) if method != "POST" else posted(stranger, path))
             assert status == 403 and UNPAIRED in page and "Anna" not in page, route
             if (method, route) not in ALLOWED:
-                status, page = await (phone.get(path) if method == "GET" else phone.send(path))
+                status, page = await (phone.get(path) if method != "POST" else phone.send(path))
                 assert status == 403 and CLOSED in page, route
         await anna.daemon.social.circles.new("aero", CircleRequest())
         for path in ("/static/none", "/pair/a/b", "/none"):

@@ -76,7 +76,9 @@ _NOT_IN_TRANSIT = (
 )
 """SQL that excludes the enclosures, with their pictures, that the user sent or carries, and invitations."""
 _OPENED_ITEMS = "SELECT item FROM supplied WHERE opened"
-_SHARED_ITEMS = f"SELECT item FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN}"  # noqa: S608
+# It has a name of its own for the table, since the news rename `record` in all of these clauses.
+_BY_KNOWN_SHARER = BY_KNOWN.replace("record.", "sharing.")
+_SHARED_ITEMS = f"SELECT item FROM record AS sharing WHERE kind = 'share' AND shown AND {_BY_KNOWN_SHARER}"  # noqa: S608
 OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
 NO_HIDDEN_LEAD = (
     "(+record.author NOT IN lead OR record.audience NOT NULL"
