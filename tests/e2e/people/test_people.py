@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from pkn_protocol.records.ids import parse_did_key
+from tests.support.chain import without_leads
 from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.sizes import promised
@@ -199,6 +200,7 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
 def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> None:
     ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
+        without_leads(ben)
         ben.connect(ann)
         ben.connect(cat)
         trust_each_other(ann, ben)
