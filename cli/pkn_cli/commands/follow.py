@@ -273,7 +273,7 @@ def _say_files(app: App, folders: Sequence[FollowedFolder]) -> None:
         left=tuple(left for one in folders for left in one.left),
         gone=tuple(file for one in folders for file in one.gone),
         unasked=tuple(one.path for one in folders if one.unasked),
-        kept_back=tuple(file for one in folders for file in one.kept_back),
+        kept_back=tuple(file for followed in folders for file in followed.kept_back),
     )
     say_more(app, summary, asking=False, verb="follow")
     for folder in folders:

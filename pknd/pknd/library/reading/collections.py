@@ -113,7 +113,7 @@ class Collections:
         A team of two stands for a person, and is left out.
         """
         view = self._publisher.people
-        names = {one: audience_label(view, one) for one in view.circles if one not in view.pairs}
+        names = {circle: audience_label(view, circle) for circle in view.circles if circle not in view.pairs}
         read_only = frozenset(name for one, name in names.items() if only_reads(view, one))
         found = [
             TeamTree(

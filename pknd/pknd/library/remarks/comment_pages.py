@@ -58,7 +58,7 @@ def comment_page(db: sqlite3.Connection, held: Held, view: PeopleView, page: int
         found += _answered(listed, found)
     elif found and count <= PAGE_LENGTH:
         # Two edits at once are one comment. Over several pages both count, since both take a place there.
-        count = len({(one.record.author, name_of(one.record)) for one in found})
+        count = len({(comment.record.author, name_of(comment.record)) for comment in found})
     once = {one.rowid: one for one in found}.values()
     return CommentPage(
         tuple(sorted(once, key=lambda one: (one.record.time, one.record.id))),

@@ -82,7 +82,7 @@ class FeedWriter:
         """
         found = await (self._listed(choice) if choice.query is None else self._asked(choice, choice.query))
         choice = self.labelled(choice)
-        usable = [one for one in found if may_have(choice, one.audience) and _fits(choice, one)]
+        usable = [item for item in found if may_have(choice, item.audience) and _fits(choice, item)]
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         items = tuple(usable[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])

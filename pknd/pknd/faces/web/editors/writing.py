@@ -117,7 +117,7 @@ def _title_from_files(sheet: Sheet) -> str | None:
         return None
     # The text has the names of its files only until they are signed.
     hidden = hidden_names(sheet.text)
-    return few([one.name for one in sheet.files if one.name not in hidden]) or None
+    return few([file.name for file in sheet.files if file.name not in hidden]) or None
 
 
 def _check_same_readers(text: str, chosen: str) -> None:
