@@ -29,7 +29,8 @@ from pkn_protocol.control.questions import (
     QuestionFilter,
 )
 
-_DEFAULT_LIMIT, _MAX_LIMIT = 100, 1_000
+_DEFAULT_LIMIT = 100
+_MAX_LIMIT = 1_000
 _MIN_TITLE = 16
 
 

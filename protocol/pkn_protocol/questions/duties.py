@@ -161,7 +161,8 @@ class _Planner:
         return signer == self._device or (self._people.me, signer) in self._people.removed
 
     def _must_end(self, passage: Passage, tie: Tie | None) -> bool:
-        question, referral = self._question, passage.side
+        question = self._question
+        referral = passage.side
         if referral.version is None or referral.has_ended:
             return False
         if question.has_ended:
@@ -199,7 +200,9 @@ class _Planner:
         return not referral.has_ended and self._reaches_asker() and self._reaches_recipient(referral)
 
     def _reports(self, passage: Passage, tie: Tie) -> Iterator[Duty]:
-        question, referral, me = self._question, passage.side, self._people.me
+        question = self._question
+        referral = passage.side
+        me = self._people.me
         if referral.version is None and not referral.has_ended:
             return
         base = (referral.item, tie.quoted)
@@ -240,7 +243,9 @@ class _Planner:
 
     def _copies(self, passage: Passage) -> list[Copy | Forbid]:
         """Plan the copies of one referral, in both directions."""
-        question, referral, asker = self._question, passage.side, self._question.owner
+        question = self._question
+        referral = passage.side
+        asker = self._question.owner
         if asker is None:
             return []
         writers = self._people.readers(referral.audience or "") & {
@@ -262,7 +267,8 @@ class _Planner:
                 ways.append((reply, question, referral, answer.author))
         due: list[Copy | Forbid] = []
         for post, source, target, reader in ways:
-            earlier, parent = self._copy_of.get(post.name), post.comment.about
+            earlier = self._copy_of.get(post.name)
+            parent = post.comment.about
             if post.name in self._carried.forbidden or target.version is None:
                 continue
             if earlier is None and (deleted := self._deleted_copy(post, target, passage)):
@@ -288,7 +294,8 @@ class _Planner:
 
     def _is_behind(self, copy: Post, original: Post) -> bool:
         """Tell whether a copy has an earlier version of a comment. A missing version may be a later one."""
-        copied, current = copy.comment.base[-1], original.record
+        copied = copy.comment.base[-1]
+        current = original.record
         is_earlier = copied in self._versions or copied in current.replaces or current.time > copy.record.time
         return copied != current.id and is_earlier
 

@@ -101,7 +101,8 @@ def progress_of(question: Side) -> list[Progress]:
     """List the referrals that the statuses on a question report, oldest first."""
     found: dict[tuple[AuthorId, Cid], Progress] = {}
     for post in question.statuses:
-        status, base = post.comment.status, post.comment.base
+        status = post.comment.status
+        base = post.comment.base
         if status not in (REFERRED, ENDED) or len(base) != 2:
             continue
         key = (post.author, base[0])

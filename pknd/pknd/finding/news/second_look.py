@@ -62,6 +62,7 @@ class SecondLook:
         return last_written(db), embedded_questions(db, self._checked, since=since, limit=_MAX_QUESTIONS)
 
     def _is_news(self, db: sqlite3.Connection, question: Held) -> bool:
-        view, record = self._people.view, question.record
+        view = self._people.view
+        record = question.record
         is_near = record.author in view.steps or view.distance(record.author, record.audience) == 1
         return is_near and record.author != view.me and self._may_know(db, question)

@@ -71,13 +71,15 @@ class KeptNotes:
         return replace(remark, warnings=(notice, *remark.warnings))
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> _Plan:
-        view, record = self._publisher.people, find_record(db, ref).record
+        view = self._publisher.people
+        record = find_record(db, ref).record
         question = current_version(db, record.item_id)
         side = read_side(db, record.item_id)
         answer = thread_of(side).get(name_of(record))
         if question is None or question.record.kind != "question" or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
-        problem, note = keeping_problem(db, view, side, answer), answer.note
+        problem = keeping_problem(db, view, side, answer)
+        note = answer.note
         if problem or note is None:
             raise DomainError(
                 ErrorCode.CONFLICT, f"{problem}, so nothing was written", "mark it as solved only"

@@ -188,7 +188,8 @@ class QuestionList:
 
     def _find(self, db: sqlite3.Connection, wanted: QuestionFilter) -> Iterator[_Found]:
         """Yield the conversations that the list has, the last active first."""
-        view, now = self._publisher.people, self._env.now()
+        view = self._publisher.people
+        now = self._env.now()
         audience = None if wanted.audience is None else find_audience(view, wanted.audience)
         clause, values = filter_clauses(Filter(kind="question", audience=audience, now=now, once=True))
         rows = db.execute(
@@ -199,7 +200,8 @@ class QuestionList:
         questions = [(held_of_row(row[:-1]), row[-1]) for row in rows]
         items = {held.record.item_id for held, _ in questions}
         for held, active in questions:
-            item, passed = held.record.item_id, question_of(held.record)
+            item = held.record.item_id
+            passed = question_of(held.record)
             is_own = states.owner_of(db, item) == view.me
             # The question stands for its referrals.
             if passed is not None and (is_own or passed in items):
@@ -212,13 +214,15 @@ class QuestionList:
                 yield _Found(held, side, active)
 
     def _row(self, db: sqlite3.Connection, found: _Found, *, with_hints: bool) -> Question:
-        view, side = self._publisher.people, found.side
+        view = self._publisher.people
+        side = found.side
         conversation = conversation_of(db, view, side)
         waits = state_of(side, view).waits and not conversation.skipped
         passing = self._passing(db, found.held) if waits and with_hints else None
         answers = answers_on(side, view)
         if not waits:
-            hint, act = _outcome(conversation), ""
+            hint = _outcome(conversation)
+            act = ""
         elif conversation.own:
             hint, act = _own_step(conversation, len(answers))
         else:

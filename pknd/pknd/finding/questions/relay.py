@@ -44,7 +44,8 @@ from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER
 
-_FIRST_RETRY_SECONDS, _LAST_RETRY_SECONDS = 2.0, 900.0
+_FIRST_RETRY_SECONDS = 2.0
+_LAST_RETRY_SECONDS = 900.0
 _HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
 
@@ -78,12 +79,15 @@ class Relay:
 
     async def run(self) -> None:
         """Keep planning the subjects that have changed. Other writes cost nothing here."""
-        store, pause = self._env.store, 0.0
+        store = self._env.store
+        pause = 0.0
         changed = store.changes.wakeup(Topic.CONVERSATIONS, Topic.PEOPLE, Topic.CONNECTIONS)
-        planned_for, unfinished = None, set[Cid]()
+        planned_for = None
+        unfinished = set[Cid]()
         while True:
             await store.pause.wait()
-            queue, view = store.changes.touched, self._publisher.people
+            queue = store.changes.touched
+            view = self._publisher.people
             people = (view.opinions, view.circles, view.due, view.left, view.removed)
             is_all = people != planned_for or len(queue) == MAX_TOUCHED
             planned_for = people
@@ -101,7 +105,9 @@ class Relay:
 
     async def _serve(self, subjects: Collection[Cid]) -> set[Cid]:
         """Write what some subjects need. Return those that have to be tried again."""
-        store, unfinished, has_deleted = self._env.store, set[Cid](), False
+        store = self._env.store
+        unfinished = set[Cid]()
+        has_deleted = False
         for subject in sorted(subjects):
             plan = await store.read(partial(self._plan, subject=subject))
             for cid in plan.inputs:
@@ -164,7 +170,8 @@ class Relay:
         has_ended, inputs = self._enclosures.fate(db, note)
         if not has_ended:
             return _Plan([], inputs)
-        view, audience = self._publisher.people, note.record.audience or ""
+        view = self._publisher.people
+        audience = note.record.audience or ""
         if may_write(view, audience):
             return _Plan([partial(self._enclosures.delete, note.record.item_id)], inputs, deletes=True)
         problem = (
@@ -197,8 +204,11 @@ class Relay:
         self, db: sqlite3.Connection, duty: Copy, question: Cid
     ) -> tuple[UnsignedRecord, Comment]:
         """Draft a copy. Its body still names the original's enclosure."""
-        view, original, earlier = self._publisher.people, duty.original, duty.earlier
-        comment, version = original.comment, original.record.id
+        view = self._publisher.people
+        original = duty.original
+        earlier = duty.earlier
+        comment = original.comment
+        version = original.record.id
         speaker = own_name(view, original.author)
         source = duty.source.version or original.record
         words = clipped(with_public_ids(db, source, comment.text, original.author, view.me), ANSWER_BYTES)

@@ -87,7 +87,8 @@ class FarOrder:
 
     async def apply(self, store: Store) -> None:
         """Rank all findings again. If the model fails, they keep their order and get the reason."""
-        found, question = self._found, self._found.question
+        found = self._found
+        question = self._found.question
         if question is None:
             return
         vectors = await self._meaning.far_vectors(question, self._compared)

@@ -33,7 +33,8 @@ def answer_note(
     db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution
 ) -> AnswerNote | None:
     """Describe the note of an answer as the user can have it."""
-    note, post = answer.note, answer.post
+    note = answer.note
+    post = answer.post
     if note is None:
         return None
     kept = next((held for held in kept_copies(db, note, side.owner) if held.head and held.shown), None)
@@ -103,14 +104,16 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     """Find the writer and the answer of an enclosure or a kept note."""
     if not (is_enclosure(version) or is_kept(version)):
         return None
-    item, speaker = body_of(version), speaker_of(db, version)
+    item = body_of(version)
+    speaker = speaker_of(db, version)
     sender = owner_of(db, version.item_id) or version.author
     if is_kept(version):
         answer = comment_with(db, item.links[0]) if item.links else None
     else:
         answer = comment_with(db, version.item_id, sender)
     question = current_version(db, answer.item_id) if answer else None
-    writer, carrier = speaker or _name(view, sender), _name(view, sender) if speaker else None
+    writer = speaker or _name(view, sender)
+    carrier = _name(view, sender) if speaker else None
     if answer is None or question is None:
         return NoteOrigin(writer, carrier, kept=is_kept(version))
     other = read_other_side(db, view, question.record, name_of(answer))

@@ -26,7 +26,8 @@ from pknd.storage.store.settings import SKIPPED
 
 
 def conversation_of(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
-    choice, solution = choice_of(side), solution_of(side)
+    choice = choice_of(side)
+    solution = solution_of(side)
     edited = choice.answer if choice and not choice.holds else None
     progress = [
         PassedOn(did_key(way.carrier), view.name(way.carrier)[0], way.time, ended=way.has_ended)
@@ -58,7 +59,8 @@ def in_conversation(
     if question is None or question.record.kind != "question":
         return comments
     side = read_side(db, question.record.item_id, records)
-    thread, surplus = thread_of(side), surplus_copies(side)
+    thread = thread_of(side)
+    surplus = surplus_copies(side)
     names = {parse_cid(comment.id) for comment in comments}
     shown = []
     for comment in comments:

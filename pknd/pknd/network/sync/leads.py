@@ -54,7 +54,8 @@ class LeadKeeper:
             self._lists[connection] = ()
         else:
             return
-        view, peer = self._people.view, connection.peer.author
+        view = self._people.view
+        peer = connection.peer.author
         if peer in view.partners.people or peer in view.leads:
             self._due.set()
 
@@ -68,7 +69,9 @@ class LeadKeeper:
 
     async def _update(self) -> None:
         """Bring the store, the view and sync up to the lists, the setting and the friends who publish."""
-        store, view, now = self._env.store, self._people.view, self._env.now()
+        store = self._env.store
+        view = self._people.view
+        now = self._env.now()
         heard = [
             LeadList(connection.peer.author, connection.peer.device, now, authors)
             for connection, authors in self._lists.items()
@@ -95,7 +98,8 @@ class LeadKeeper:
 
     async def _forget_ended(self) -> None:
         """Delete the records of former leads, one author a transaction."""
-        store, now = self._env.store, self._env.monotonic()
+        store = self._env.store
+        now = self._env.monotonic()
         ended = await store.read(hidden_leads) - self._people.view.leads.keys()
         self._ended = {author: due for author, due in self._ended.items() if author in ended}
         for author in ended:

@@ -18,7 +18,8 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
     """Find the user's friends, and the writers of the small teams that get the user's searches."""
     people = set(view.trusted)
     for team in view.circles.values():
-        members, readers = view.members(team.id), readers_of(team)
+        members = view.members(team.id)
+        readers = readers_of(team)
         is_asked = view.asked_teams.get(team.id) and not followed_team(team)
         if is_asked and len(members) <= MAX_PARTNER_TEAM and view.me not in readers:
             people |= members - readers

@@ -30,7 +30,8 @@ class Moves:
         earlier = {**self._renamed, **self.found}
         self._renamed = dict(renamed)
         if not any(source_at(db, Path(path)) for path in stamps):
-            self.found, self._contents = {}, {}
+            self.found = {}
+            self._contents = {}
             return
         self._contents = {path: self._content(path, stamp) for path, stamp in stamps.items()}
         contents = {Path(path): content for path, (_, content) in self._contents.items()}

@@ -225,7 +225,9 @@ class Folders:
 
     def _follower(self, path: str) -> Follower:
         # A folder that is away has the spelling that it had.
-        known = next((folder for folder in (canonical(Path(path)), Path(path)) if folder in self._followers), None)
+        known = next(
+            (folder for folder in (canonical(Path(path)), Path(path)) if folder in self._followers), None
+        )
         if known is None:
             raise DomainError(
                 ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)

@@ -73,7 +73,8 @@ class KeptFiles:
 
     def look_up(self, db: sqlite3.Connection) -> None:
         """Find the files in the memory. This follows their reading at once, since they may change."""
-        has_rows, has_items = has_kept(db), has_sources(db)
+        has_rows = has_kept(db)
+        has_items = has_sources(db)
         for number, file in self._on_disk() if has_rows or has_items else ():
             match = _Match(list(self._narrower_items(db, file)) if has_items else [])
             if (has_rows or match.rows) and (marks := marks_of(file.file.path)) is not None:
@@ -142,7 +143,8 @@ class KeptFiles:
 
     def _decide(self, db: sqlite3.Connection, *, attachments: bool) -> None:
         for number, match in self._matches.items():
-            file, marks = self._survey.files.get(number), self._marks.get(number)
+            file = self._survey.files.get(number)
+            marks = self._marks.get(number)
             if file is None or marks is None or file.is_shown != attachments:
                 continue
             if file.is_retracted or file.is_doubted:
@@ -206,7 +208,8 @@ class KeptFiles:
 
     def _note_narrower(self, number: int, file: Surveyed) -> None:
         """Remember a file that has fewer readers than its neighbours."""
-        survey, path = self._survey, file.file.path
+        survey = self._survey
+        path = file.file.path
         audience = file.readers.audience(file.before)[0]
         usual = survey.default if path in survey.typed else survey.asked or survey.default
         if file.is_retracted or file.is_doubted or not widens(audience, usual, survey.people):

@@ -123,7 +123,8 @@ def _without_shared_content(db: sqlite3.Connection, row: Kept) -> Kept:
 
 def _listed(top: Entry) -> _Listing | None:
     """List an ignored folder; None if it is too large."""
-    listing, waiting = _Listing(top), [top]
+    listing = _Listing(top)
+    waiting = [top]
     while waiting:
         folder = waiting.pop()
         entries = _entries_of(folder.path, MAX_IN_FOLDERS - len(listing.entries) - len(waiting))

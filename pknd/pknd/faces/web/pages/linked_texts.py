@@ -164,7 +164,9 @@ class CommentLinks:
         }
 
         def texts() -> dict[str, str]:
-            return {comment.id: _guarded(comment.own_words) for comment in item.comments if comment.id in links}
+            return {
+                comment.id: _guarded(comment.own_words) for comment in item.comments if comment.id in links
+            }
 
         return cls(links, await asyncio.to_thread(texts) if links else {})
 

@@ -168,7 +168,9 @@ async def _similar(request: web.Request) -> web.StreamResponse:
     named = {one.title for one in item.backlinks if not one.stranger}
     named |= {comment.note.title for comment in item.comments if comment.note}
     referrals = item.conversation.referrals if item.conversation else ()
-    others = [related for related in item.related if related.title not in named and related.id not in referrals]
+    others = [
+        related for related in item.related if related.title not in named and related.id not in referrals
+    ]
     return face.render(request, "item/similar.html", references=others)
 
 

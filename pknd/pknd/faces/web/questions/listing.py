@@ -11,7 +11,8 @@ from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, Question, Q
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest, field, go_to, number, own_address
 
-_ROWS, _MAX_ROWS = 100, 1_000
+_ROWS = 100
+_MAX_ROWS = 1_000
 _ON_HOME = 5
 _NOTICES = {
     "close": "it is closed, and its readers see that it needs no more answers",
@@ -63,8 +64,10 @@ async def _events(request: web.Request) -> web.StreamResponse:
 
 
 async def _act(request: web.Request) -> web.StreamResponse:
-    face, name = request.app[FACE], request.match_info["act"]
-    fields, questions = await face.form(request), face.finding.questions
+    face = request.app[FACE]
+    name = request.match_info["act"]
+    fields = await face.form(request)
+    questions = face.finding.questions
     acts: dict[str, Callable[[str], Awaitable[Question]]] = {
         "close": questions.close,
         "reopen": questions.reopen,

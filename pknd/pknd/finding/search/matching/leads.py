@@ -42,7 +42,8 @@ class WithoutLeads:
         return ReducedIndex(db, Remainder(mask, documents, length, languages))
 
     def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Remainder:
-        now, known = changes(db), self._known
+        now = changes(db)
+        known = self._known
         if known is not None and known[0] is view and known[1] == now:
             return known[2]
         hidden = hidden_leads(db)

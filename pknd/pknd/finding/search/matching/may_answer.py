@@ -139,7 +139,8 @@ def _parse(db: sqlite3.Connection, index: IndexReader, title: str, lang: str) ->
 
 def _scores_by_words(index: IndexReader, asked: _Asked, relevances: Mapping[int, float]) -> dict[int, float]:
     """Score those matches that reach the threshold by words."""
-    terms, weights = asked.query.terms, asked.statistics.weights()
+    terms = asked.query.terms
+    weights = asked.statistics.weights()
     docs = np.array([*relevances], np.uint32)
     # A repeated word counts once.
     having = dict(zip((term.stems for term in terms), asked.having, strict=True))

@@ -6,7 +6,9 @@ import re
 
 from pknd.formats.capture.syntax.code import without_code
 
-_OPENING, _MIDDLE, _CLOSING = r"^<{7,}(?: .*)?\r?$", r"^={7,}\r?$", r"^>{7,}(?: .*)?\r?$"
+_OPENING = r"^<{7,}(?: .*)?\r?$"
+_MIDDLE = r"^={7,}\r?$"
+_CLOSING = r"^>{7,}(?: .*)?\r?$"
 _OUTER = re.compile(f"{_OPENING}|{_CLOSING}", re.MULTILINE)
 _IN_ORDER = [re.compile(mark, re.MULTILINE) for mark in (_OPENING, _MIDDLE, _CLOSING)]
 _JUJUTSU = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)

@@ -33,7 +33,8 @@ _COMMENTS = (
 
 def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) -> Side:
     """Read a question or referral. Of strangers' public comments it has only those in `also`."""
-    state, held = state_of(db, item), current_version(db, item)
+    state = state_of(db, item)
+    held = current_version(db, item)
     rows = [(decoded(block), received) for block, received in db.execute(_COMMENTS, (item, state.owner))]
     comments = {record.id: record for record in (*also, *(record for record, _ in rows))}
     return Side(
