@@ -5,6 +5,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 .DEFAULT_GOAL := $(STAMP)
+SITE_STAMP := $(VENV)/.site-installed
 NPM_STAMP := node_modules/.package-lock.json
 # Tests spend part of their time waiting for daemons, so three keep two cores busy. With jitter they wait more.
 WORKERS ?= $(if $(filter 1,$(PKN_JITTER)),6,3)
@@ -27,7 +28,7 @@ ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/t
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows dist installer mutants check bench lock docs clean
+.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows dist installer mutants check bench lock docs site clean
 
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
@@ -41,6 +42,10 @@ $(STAMP): requirements/dev.txt pyproject.toml $(VENV)/pyvenv.cfg
 	sed -n '/^uv==/,/# via/p' requirements/dev.txt > $(VENV)/uv.txt
 	{ $(PIP) -r $(VENV)/uv.txt && $(call install,$(BIN)/uv pip install --quiet --system-certs --python $(VENV)); } || \
 	{ echo "uv failed, so pip installs the packages"; $(call install,$(PIP)); }
+	touch $@
+
+$(SITE_STAMP): requirements/site.txt $(STAMP)
+	$(BIN)/uv pip install --quiet --system-certs --python $(VENV) --require-hashes -r $< || $(PIP) --require-hashes -r $<
 	touch $@
 
 $(NPM_STAMP): package-lock.json
@@ -59,7 +64,7 @@ demo: bytecode
 test: bytecode
 	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long" $(ARGS)
 
-test-slow: bytecode
+test-slow: bytecode $(SITE_STAMP)
 	$(PYTEST) $(IN_PARALLEL) -m "slow and not long"
 
 test-all:
@@ -100,7 +105,7 @@ installer: $(STAMP)
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)
 
-check: $(STAMP) $(NPM_STAMP)
+check: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
@@ -110,15 +115,23 @@ check: $(STAMP) $(NPM_STAMP)
 	npm run --silent check
 	$(BIN)/python -m tests.packaging.licences
 	$(BIN)/python tools/docs/generate.py --check
+	$(BIN)/python -m tools.docs.website --check
 
 docs: $(STAMP)
 	$(BIN)/python tools/docs/generate.py
 
+site: $(SITE_STAMP)
+	$(BIN)/python -m tools.docs.website
+
 bench: $(STAMP) editor
 	$(BIN)/python -m bench
 
+LOCK := $(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --no-emit-index-url --custom-compile-command "make lock"
+
+# Both files are installed into one environment, so the second keeps to the versions of the first.
 lock: $(STAMP)
-	$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
+	$(LOCK) --extra dev -o requirements/dev.txt pyproject.toml
+	$(LOCK) --group site --constraints requirements/dev.txt --only-binary :all: -o requirements/site.txt
 
 clean:
-	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine build/installer .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine build/installer build/site .mypy_cache .ruff_cache .pytest_cache .hypothesis

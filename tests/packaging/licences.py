@@ -20,7 +20,7 @@ from packaging.requirements import Requirement
 _GPL = re.compile(r"\bA?GPL|GNU (Affero )?General Public", re.IGNORECASE)
 _ALLOWED = re.compile(
     r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain"
-    r"|Unicode-|BSL-1\.0|IJG|CNRI-Python)"
+    r"|Unicode-|BSL-1\.0|IJG|CNRI-Python|CDLA-Permissive)"
 )
 _UNSTATED = {("tokenizers", "1.0.0"): "Apache-2.0"}
 """Wheels whose metadata lack the licence. This one has it in its SBOM, as 0.23 did in its metadata."""
@@ -101,9 +101,12 @@ def _dependencies(requirements: Iterable[str]) -> Iterator[Distribution]:
 
 if __name__ == "__main__":
     root = Path(__file__).parents[2]
-    project = tomllib.loads((root / "pyproject.toml").read_text("utf-8"))["project"]
+    settings = tomllib.loads((root / "pyproject.toml").read_text("utf-8"))
+    project = settings["project"]
     extras = [
         line for name, lines in project["optional-dependencies"].items() if name != "dev" for line in lines
     ]
-    refused = refusals([*project["dependencies"], *extras]) + npm_refusals(root / "package-lock.json")
+    # The manual's site carries scripts and styles of its generator.
+    site = settings["dependency-groups"]["site"]
+    refused = refusals([*project["dependencies"], *extras, *site]) + npm_refusals(root / "package-lock.json")
     sys.exit("\n".join(refused) or None)

@@ -1,0 +1,1 @@
+"""Builds the manual as a site with a search, from the Markdown that GitHub shows."""

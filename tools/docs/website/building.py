@@ -1,0 +1,63 @@
+"""Runs Zensical, and makes its search work from `file://` without a network."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+
+import yaml
+
+from tools.docs.website.navigation import Entry, navigation, targets
+from tools.docs.website.pages import Page
+from tools.docs.website.sources import source_path, write_sources
+
+_HERE = Path(__file__).parent
+# Browsers refuse to start a worker from a file, but start one from a blob.
+_WORKER_SCRIPT = """window.Worker = class extends Worker {
+  constructor() {
+    super(URL.createObjectURL(new Blob([%s], { type: "text/javascript" })));
+  }
+};
+"""
+
+
+def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
+    """Replace the folder `output` with the site. Raises CalledProcessError if Zensical fails or warns."""
+    entries = navigation(pages)
+    settings = yaml.safe_load((_HERE / "zensical.yml").read_text("utf-8"))
+    settings["nav"] = [_nav_setting(entry) for entry in entries]
+    with tempfile.TemporaryDirectory() as temporary:
+        project = Path(temporary)
+        sources = project / settings["docs_dir"]
+        write_sources(root, pages, set(targets(entries)), sources)
+        shutil.copyfile(_HERE / "manual.css", sources / "manual.css")
+        shutil.copyfile(root / "pknd/pknd/faces/web/static/icon.svg", sources / "icon.svg")
+        (project / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), "utf-8")
+        subprocess.run(
+            [sys.executable, "-m", "zensical", "build", "--strict"],
+            cwd=project,
+            env={**os.environ, "PYTHONPATH": str(_HERE.parents[2])},
+            check=True,
+        )
+        site = project / settings["site_dir"]
+        _embed_search_worker(site, site / settings["extra"]["polyfills"][0])
+        if output.exists():
+            shutil.rmtree(output)
+        shutil.copytree(site, output)
+
+
+def _nav_setting(entry: Entry) -> dict[str, object]:
+    if entry.target:
+        return {entry.title: source_path(entry.target)}
+    return {entry.title: [_nav_setting(child) for child in entry.children]}
+
+
+def _embed_search_worker(site: Path, script: Path) -> None:
+    (worker,) = site.glob("assets/javascripts/workers/search.*.js")
+    script.write_text(_WORKER_SCRIPT % json.dumps(worker.read_text("utf-8")), "utf-8")
