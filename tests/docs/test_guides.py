@@ -68,3 +68,12 @@ def test_the_steps_in_the_browser_name_real_buttons(guide):
     labels = re.findall(r"\*\*(.+?)\*\*", without_code)
     assert labels
     assert [label for label in labels if not re.search(rf">{re.escape(label)} ?<", shown)] == []
+
+
+def test_each_release_in_the_changelog_begins_with_three_highlights():
+    releases = prose_of("CHANGELOG.md").split("\n## ")[1:]
+    assert releases
+    for release in releases:
+        heading, _, body = release.partition("\n")
+        opening = body.partition("\n### ")[0].strip()
+        assert re.fullmatch(r"- .+\n- .+\n- .+", opening), heading
