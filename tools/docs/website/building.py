@@ -13,18 +13,12 @@ from pathlib import Path
 
 import yaml
 
-from tools.docs.website.navigation import Entry, navigation, targets
+from tools.docs.website.navigation import Entry, navigation
 from tools.docs.website.pages import Page
 from tools.docs.website.sources import source_path, write_sources
 
 _HERE = Path(__file__).parent
-# Browsers refuse to start a worker from a file, but start one from a blob.
-_WORKER_SCRIPT = """window.Worker = class extends Worker {
-  constructor() {
-    super(URL.createObjectURL(new Blob([%s], { type: "text/javascript" })));
-  }
-};
-"""
+_REPOSITORY = _HERE.parents[2]
 
 
 def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
@@ -35,14 +29,14 @@ def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
     with tempfile.TemporaryDirectory() as temporary:
         project = Path(temporary)
         sources = project / settings["docs_dir"]
-        write_sources(root, pages, set(targets(entries)), sources)
+        write_sources(root, pages, entries, sources)
         shutil.copyfile(_HERE / "manual.css", sources / "manual.css")
-        shutil.copyfile(root / "pknd/pknd/faces/web/static/icon.svg", sources / "icon.svg")
+        shutil.copyfile(_REPOSITORY / "pknd/pknd/faces/web/static/icon.svg", sources / "icon.svg")
         (project / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), "utf-8")
         subprocess.run(
             [sys.executable, "-m", "zensical", "build", "--strict"],
             cwd=project,
-            env={**os.environ, "PYTHONPATH": str(_HERE.parents[2])},
+            env={**os.environ, "PYTHONPATH": str(_REPOSITORY)},
             check=True,
         )
         site = project / settings["site_dir"]
@@ -60,4 +54,5 @@ def _nav_setting(entry: Entry) -> dict[str, object]:
 
 def _embed_search_worker(site: Path, script: Path) -> None:
     (worker,) = site.glob("assets/javascripts/workers/search.*.js")
-    script.write_text(_WORKER_SCRIPT % json.dumps(worker.read_text("utf-8")), "utf-8")
+    template = (_REPOSITORY / "tools/browser/manual-search.js").read_text("utf-8")
+    script.write_text(template.replace('"SEARCH_WORKER"', json.dumps(worker.read_text("utf-8"))), "utf-8")

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import json
 import shutil
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
+from tools.docs.website.navigation import Entry, targets
 from tools.docs.website.pages import Page
 
 _KEPT_AS_THEY_ARE = (".md", ".png", ".svg", ".jpg", ".json")
-_UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 
 
 def source_path(path: str) -> str:
@@ -19,17 +20,29 @@ def source_path(path: str) -> str:
     return f"{path}.md"
 
 
-def write_sources(root: Path, pages: Mapping[str, Page], listed: Collection[str], folder: Path) -> None:
-    """Fill `folder`. The search covers the files in `listed`."""
+def write_sources(root: Path, pages: Mapping[str, Page], navigation: list[Entry], folder: Path) -> None:
+    """Fill `folder` with the pages and the files that they link."""
+    groups = {path: entry.title for entry in navigation for path in targets([entry])}
     linked = {link.target for page in pages.values() for link in page.links()}
     for path in {*pages, *linked}:
-        original = root / path
         source = folder / source_path(path)
         source.parent.mkdir(parents=True, exist_ok=True)
-        if source.name == original.name:
-            shutil.copyfile(original, source)
-            continue
-        front_matter = "" if path in listed else _UNSEARCHED
-        language = original.suffix.removeprefix(".")
-        text = original.read_text("utf-8")
-        source.write_text(f"{front_matter}# {original.name}\n\n`````{language}\n{text}`````\n", "utf-8")
+        if source.suffix == ".md":
+            source.write_text(_front_matter(groups.get(path)) + _markdown(root / path), "utf-8")
+        else:
+            shutil.copyfile(root / path, source)
+
+
+def _front_matter(group: str | None) -> str:
+    """The search covers the pages of the navigation, and its filter offers their groups."""
+    if group is None:
+        return "---\nsearch: {exclude: true}\n---\n"
+    return f"---\ntags: [{json.dumps(group)}]\nhide: [tags]\n---\n"
+
+
+def _markdown(file: Path) -> str:
+    text = file.read_text("utf-8")
+    if file.suffix == ".md":
+        return text
+    language = file.suffix.removeprefix(".")
+    return f"# {file.name}\n\n`````{language}\n{text.rstrip()}\n`````\n"
