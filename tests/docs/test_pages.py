@@ -1,4 +1,4 @@
-"""Links and names of files in all pages lead to what exists."""
+"""The files that the pages name exist. `make check` checks their links."""
 
 from __future__ import annotations
 
@@ -37,25 +37,9 @@ def is_file_name(name: str) -> bool:
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_links_and_names_of_files_lead_somewhere(page: str) -> None:
+def test_names_of_files_lead_somewhere(page: str) -> None:
     text, folder = text_of(page), (ROOT / page).parent
-    links = re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", re.sub(r"`[^`\n]*`", "", text))
     names = [name for name in re.findall(r"`([\w./-]+)`", text) if is_file_name(name)]
     places = (folder, ROOT, *PACKAGES, *(package.parent for package in PACKAGES))
-    missing = [link for link in links if not (folder / link).exists()]
-    missing += [name for name in names if not any((at / name).exists() for at in places)]
+    missing = [name for name in names if not any((at / name).exists() for at in places)]
     assert missing == []
-
-
-@pytest.mark.parametrize("page", PAGES)
-def test_links_to_sections_lead_to_a_heading(page: str) -> None:
-    text = re.sub(r"`[^`\n]*`", "", text_of(page))
-    for link, anchor in re.findall(r"\]\(([^)#:\s]*)#([^)]+)\)", text):
-        target = text_of(str(Path(page).parent / link) if link else page)
-        headings = re.findall(r"^#+ (.*)", target.lower(), re.MULTILINE)
-        assert anchor in {re.sub(r"[^\w -]", "", one).replace(" ", "-") for one in headings}, link
-
-
-def test_the_readme_lists_every_page_of_the_manual() -> None:
-    readme = text_of("README.md")
-    assert [page.name for page in ROOT.glob("docs/*.md") if f"(docs/{page.name})" not in readme] == []

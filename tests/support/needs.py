@@ -37,6 +37,8 @@ def _lacks(what: str) -> str | None:
     """Why this machine cannot run a test that needs `what`; None where it can."""
     if what in ("pycddl", "openapi_spec_validator"):
         return None if find_spec(what) else f"{what} has no wheels for this Python and system"
+    if what == "zensical":
+        return None if find_spec(what) else "Zensical is not installed: make site installs it"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
     if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate", *_SHELLS):

@@ -41,6 +41,8 @@ def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
         )
         site = project / settings["site_dir"]
         _embed_search_worker(site, site / settings["extra"]["polyfills"][0])
+        # Only a server could show it.
+        (site / "404.html").unlink()
         if output.exists():
             shutil.rmtree(output)
         shutil.copytree(site, output)

@@ -19,13 +19,14 @@ from pygments.util import ClassNotFound
 from tools.docs.website.pages import ADDRESS_ATTRIBUTES, github_parser, local_address, parse
 from tools.docs.website.sources import source_path
 
-# Python-Markdown first expands tabs and removes the characters that mark stashed HTML, at priority 30.
-_PRIORITY = 29
+_BEFORE_ALL_OTHERS = 100
 
 
 class GitHubMarkdown(Extension):
     def extendMarkdown(self, md: Markdown) -> None:  # noqa: N802
-        md.preprocessors.register(_Renderer(md), "github_markdown", _PRIORITY)
+        # It would change the blank lines and tabs of code, and destroy the placeholders.
+        md.preprocessors.deregister("normalize_whitespace")
+        md.preprocessors.register(_Renderer(md), "github_markdown", _BEFORE_ALL_OTHERS)
 
 
 class _Renderer(Preprocessor):

@@ -10,7 +10,7 @@ from pathlib import Path
 from tools.docs.website.navigation import Entry, targets
 from tools.docs.website.pages import Page
 
-_KEPT_AS_THEY_ARE = (".md", ".png", ".svg", ".jpg", ".json")
+_KEPT_AS_THEY_ARE = (".md", ".png", ".svg", ".jpg", ".gif", ".pdf", ".json")
 
 
 def source_path(path: str) -> str:
