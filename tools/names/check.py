@@ -1,0 +1,73 @@
+"""Refuse names that say nothing: `python -m tools.names.check`. Released names are exempt."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from tools.names.scopes import Function, find_mentions
+from tools.names.sources import SOURCE_FOLDERS, Source
+
+ROOT = Path(__file__).resolve().parents[2]
+RELEASED = ROOT / "tests" / "packaging" / "released"
+PLACEHOLDER = "one"
+# A field with such a name may be a stored key, so these are refused only for local variables.
+PARTICIPLES = {"held", "made", "said", "told"}
+OLD_LIMIT_PREFIX = re.compile(r"_*(MOST|LEAST)_")
+
+
+def released_names() -> dict[str, set[str]]:
+    """Return the words of the releases' listings, by module."""
+    names: dict[str, set[str]] = {}
+    for listing in RELEASED.glob("*.txt"):
+        for section in re.split(r"^# ", listing.read_text("utf-8"), flags=re.MULTILINE):
+            module, _, entries = section.partition("\n")
+            names.setdefault(module, set()).update(re.findall(r"\w+", entries))
+    return names
+
+
+def find_problems(source: Source, released: set[str]) -> Iterator[str]:
+    """Yield a line for each place where a file defines a refused name."""
+    for node, name, is_local in _definitions(ast.parse(source.text)):
+        advice = _advice_for(name, is_local=is_local)
+        if advice and name not in released:
+            yield f'{source.path}:{getattr(node, "lineno", 1)}: "{name}" {advice}'
+
+
+def _definitions(tree: ast.Module) -> Iterator[tuple[ast.AST, str, bool]]:
+    """Yield each node that defines a name, the name, and whether it is a local variable."""
+    for mention in find_mentions(tree):
+        if mention.binds:
+            is_inside = not isinstance(mention.scope.node, ast.Module | ast.ClassDef)
+            yield mention.node, mention.name, is_inside and not isinstance(mention.node, ast.arg | Function)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
+            yield node, node.attr, False
+
+
+def _advice_for(name: str, *, is_local: bool) -> str | None:
+    word = name.strip("_")
+    if word == PLACEHOLDER or (is_local and word in PARTICIPLES):
+        return "does not say what it holds: name the thing, such as page or reply"
+    if OLD_LIMIT_PREFIX.match(name):
+        return "is a limit: begin it with MAX_ or MIN_"
+    return None
+
+
+def main() -> int:
+    released = released_names()
+    status = 0
+    for folder in SOURCE_FOLDERS:
+        for path in sorted((ROOT / folder).rglob("*.py")):
+            source = Source(path.relative_to(ROOT).as_posix(), path.read_text("utf-8"))
+            for problem in find_problems(source, released.get(source.module, set())):
+                print(problem, file=sys.stderr)
+                status = 1
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,23 @@
+"""A Python file of the repository, as it is or as it was."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+SOURCE_FOLDERS = ("protocol", "pknd", "cli")
+
+
+@dataclass(frozen=True)
+class Source:
+    """A file's text, and its path from the repository's root."""
+
+    path: str
+    text: str
+
+    @property
+    def module(self) -> str:
+        parts = PurePosixPath(self.path).with_suffix("").parts
+        if parts[0] in SOURCE_FOLDERS:
+            parts = parts[1:]
+        return ".".join(parts).removesuffix(".__init__")
