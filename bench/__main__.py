@@ -51,7 +51,7 @@ BY_NAME = (
     "team_idle",
     "true_words",
 )
-_MOST_SECONDS, _CLEANING_SECONDS = 600, 30
+_MAX_SECONDS, _CLEANING_SECONDS = 600, 30
 """A benchmark of `make bench` that hangs is ended. One that was named may take any time."""
 _ROOT = Path(__file__).resolve().parent.parent
 
@@ -67,7 +67,7 @@ def main(words: list[str]) -> int:
     # As an installation does. Where Python may not write its bytecode, each start would compile all again.
     for package in ("cli", "pknd", "protocol"):
         compileall.compile_dir(_ROOT / package, quiet=1)
-    limit = None if given.names or given.size == "large" else _MOST_SECONDS
+    limit = None if given.names or given.size == "large" else _MAX_SECONDS
     outcomes, lines, start = [], [], time.monotonic()
     for name in given.names or DEFAULT:
         print(f"### {name}\n", flush=True)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import psutil
 
-_MOST_SECONDS = 900.0
+_MAX_SECONDS = 900.0
 _IDLE_SHARE = 0.01
 
 
@@ -25,7 +25,7 @@ def seconds_of(pid: int) -> float:
 
 def wait_for_rest(*pids: int, pause: float) -> float:
     """Wait until processes have been idle for `pause` seconds. Returns when that began, by `perf_counter`."""
-    deadline = time.perf_counter() + _MOST_SECONDS
+    deadline = time.perf_counter() + _MAX_SECONDS
     since, used = time.perf_counter(), sum(map(seconds_of, pids))
     while (now := time.perf_counter()) < deadline:
         total = sum(map(seconds_of, pids))

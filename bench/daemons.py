@@ -15,7 +15,7 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.harness import Node
 
 _QUIET_SECONDS = 1.0
-_MOST_WAITS = 900
+_MAX_WAITS = 900
 _ARRIVAL_SECONDS = 60.0
 
 
@@ -39,7 +39,7 @@ def resident_mib(node: Node) -> float:
 def wait_until_idle(node: Node) -> float:
     """Wait until a daemon has nothing left to do, and return its CPU time then."""
     used = cpu_seconds(node)
-    for _ in range(_MOST_WAITS):
+    for _ in range(_MAX_WAITS):
         time.sleep(_QUIET_SECONDS)
         now = cpu_seconds(node)
         if now - used < _QUIET_SECONDS / 50:

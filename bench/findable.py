@@ -28,7 +28,7 @@ from tests.support.harness import AnyNode, Node, running
 _BLOCKS = ("p", "li", "ul", "ol", "td", "th", "dt", "dd", "pre", "div", "h1", "h2", "h3", "h4", "h5", "h6")
 _WORD = re.compile(r"[\u3400-\u9fff]|[^\W_\u3400-\u9fff]+[+#]*")
 _EDGE = "\ue000"
-_MOST_DRAWS = 100_000
+_MAX_DRAWS = 100_000
 
 
 def run() -> Iterator[Figure]:
@@ -90,7 +90,7 @@ def _unique_phrases(pages: Mapping[str, list[str]], chance: random.Random) -> It
     keys = [_key(" ".join(blocks)) for blocks in pages.values()]
     places = [(item, block) for item, blocks in pages.items() for block in blocks]
     drawn = set()
-    for item, block in chance.choices(places, [len(block) for _, block in places], k=_MOST_DRAWS):
+    for item, block in chance.choices(places, [len(block) for _, block in places], k=_MAX_DRAWS):
         words, count = list(_WORD.finditer(block)), chance.randint(3, 8)
         if len(words) >= count:
             at = chance.randrange(len(words) - count + 1)

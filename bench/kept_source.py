@@ -17,7 +17,7 @@ from pathlib import Path
 from tests.browser.readings import bundled, disagreement, run_node
 
 AIM = 0.99
-MOST_SLOWER = 2
+MAX_SLOWER = 2
 
 
 def main(folders: list[str]) -> int:
@@ -53,7 +53,7 @@ def main(folders: list[str]) -> int:
     )
     is_right = all(good[name] == total[name] for name in ("saved byte for byte", "read back right"))
     is_local = good["edited on one line"] >= AIM * total["edited on one line"] > 0
-    return 0 if is_right and is_local and times["open"] <= MOST_SLOWER * times["bare"] else 1
+    return 0 if is_right and is_local and times["open"] <= MAX_SLOWER * times["bare"] else 1
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ from bench.documents import Collection
 from pkn_protocol.text.analysis import analyse, normal_words
 
 TRIALS = 100
-MOST_WORDS = 3
+MAX_WORDS = 3
 
 
 def known_titles(held: Collection, words: int, *, trials: int = TRIALS) -> list[tuple[str, frozenset[str]]]:
@@ -43,5 +43,5 @@ def mean_reciprocal_ranks(held: Collection, ask: Callable[[str], Sequence[str]])
     """For questions of one, two and three words; `ask` gives the names of what is found, best first."""
     return {
         words: mean(reciprocal_rank(ask(question), right) for question, right in known_titles(held, words))
-        for words in range(1, MOST_WORDS + 1)
+        for words in range(1, MAX_WORDS + 1)
     }

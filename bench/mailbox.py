@@ -28,7 +28,7 @@ from tests.support.inside import Inside
 _TEXTS = "SELECT count(*) FROM whole_document"
 _SIZES = "SELECT length(block), size FROM record JOIN payload ON payload.record = inner ORDER BY 2, 1"
 _IDLE_ROUNDS = 10
-_MOST_SECONDS = 300
+_MAX_SECONDS = 300
 
 
 def run() -> Iterator[Figure]:
@@ -87,7 +87,7 @@ def _arrival(
     cpu.wait_for_rest(*map(pid_of, (newcomer, *others)), pause=1)
     began, used = time.perf_counter(), cpu.seconds_of(pid_of(newcomer))
     begin(newcomer)
-    wait_for("all texts", lambda: newcomer.asked_of_disk(_TEXTS) >= [(count,)], seconds=_MOST_SECONDS)
+    wait_for("all texts", lambda: newcomer.asked_of_disk(_TEXTS) >= [(count,)], seconds=_MAX_SECONDS)
     return time.perf_counter() - began, cpu.seconds_of(pid_of(newcomer)) - used
 
 

@@ -13,11 +13,11 @@ from typing import Any
 
 from bench.report import Figure
 from pkn_protocol.mailbox import bodies, writing
-from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, Contents, Entry, Status
-from pkn_protocol.mailbox.files import Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, CatalogueEntry, Contents, FileStatus
+from pkn_protocol.mailbox.files import FileKind, FileSigner, name_of, seal_file
 from pkn_protocol.mailbox.parts import part_names
 from pkn_protocol.mailbox.receipts import plan_receipt
-from pkn_protocol.mailbox.shelf import Holding, Shelf, Standpoint
+from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState, Shelf
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Payload, Record
 from pkn_protocol.records.payload import stored_size
@@ -40,7 +40,7 @@ def figures(pages: Sequence[tuple[int, int]], days: int) -> Iterator[Figure]:
     year = _Year(pages)
     sizes = [year.live(day) for day in range(days)]
     stored, held = sizes[-1]
-    large = sum(one.size for one in year.entries.values() if one.kind is Kind.PART)
+    large = sum(one.size for one in year.entries.values() if one.kind is FileKind.PART)
     yield Figure(
         f"files after {days} days of {PEOPLE} people, with {len(year.held):,} records", len(year.entries), ""
     )
@@ -55,7 +55,7 @@ def figures(pages: Sequence[tuple[int, int]], days: int) -> Iterator[Figure]:
 class _Year:
     def __init__(self, pages: Sequence[tuple[int, int]]) -> None:
         self.pages, self.chance, self.now = pages, random.Random(1), NOW
-        self.entries: dict[str, Entry] = {}
+        self.entries: dict[str, CatalogueEntry] = {}
         self.held: dict[Cid, Holding] = {}
         self.arrivals: dict[Cid, int] = {}
         self.records: dict[AuthorId, Record] = {}
@@ -127,10 +127,10 @@ class _Year:
     def _round(self, person: Person) -> None:
         self.now += 30 * MINUTE_MS
         me, seed, records = person.author, self.chance.randbytes(32), self.records.values()
-        here = Standpoint(
+        here = MailboxLocalState(
             self.team, me, self.devices[me][0], self.now, self.held, self.devices, arrivals=self.arrivals
         )
-        signer, shelf = Signer(person.device, self.records[me].block), Shelf(here, self.entries)
+        signer, shelf = FileSigner(person.device, self.records[me].block), Shelf(here, self.entries)
         self.entries |= {one.name: one for one in writing.mark_void(shelf)}
         for name in writing.plan_deletions(shelf):
             del self.entries[name]
@@ -151,15 +151,19 @@ class _Year:
             body = bodies.write_pack(
                 bodies.Pack([(bytes(self.held[one].size), b"") for one in ids], pack.gone)
             )
-            data = seal_file(Kind.PACK, cover, body, signer, self.chance.randbytes(32), secrets=[_SECRET] * 2)
-            self._put(Kind.PACK, data, cover=cover, contents=Contents(pack.epoch, ids, ids, pack.gone))
+            data = seal_file(
+                FileKind.PACK, cover, body, signer, self.chance.randbytes(32), secrets=[_SECRET] * 2
+            )
+            self._put(FileKind.PACK, data, cover=cover, contents=Contents(pack.epoch, ids, ids, pack.gone))
         for cid in posting.parts:
             [name] = self.held[cid].parts or list[str]()
-            self.entries[name] = Entry(name, Kind.PART, stored_size(_FILE_BYTES, sealed=True), self.now)
+            self.entries[name] = CatalogueEntry(
+                name, FileKind.PART, stored_size(_FILE_BYTES, sealed=True), self.now
+            )
         if receipt := plan_receipt(Shelf(here, self.entries)):
-            data = seal_file(Kind.RECEIPT, receipt[0], [bodies.write_message(receipt[1])], signer, seed)
-            self._put(Kind.RECEIPT, data, cover=receipt[0], message=receipt[1])
+            data = seal_file(FileKind.RECEIPT, receipt[0], [bodies.write_message(receipt[1])], signer, seed)
+            self._put(FileKind.RECEIPT, data, cover=receipt[0], message=receipt[1])
 
-    def _put(self, kind: Kind, data: bytes, **fields: Any) -> None:
+    def _put(self, kind: FileKind, data: bytes, **fields: Any) -> None:
         name = name_of(kind, data)
-        self.entries[name] = Entry(name, kind, len(data), self.now, Status.OPEN, **fields)
+        self.entries[name] = CatalogueEntry(name, kind, len(data), self.now, FileStatus.OPEN, **fields)

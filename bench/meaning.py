@@ -33,7 +33,7 @@ LANGUAGES = ("de", "es", "ru", "zh")
 _EVERY = 4
 """Of XQuAD's 1,190 questions."""
 _DIMENSIONS = 384
-_MOST_POLLS = 7200
+_MAX_POLLS = 7200
 
 
 def run() -> Iterator[Figure]:
@@ -64,7 +64,7 @@ def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
     """Choose a model, wait for all vectors, and tell what the worker took."""
     node.pkn("config", "set", "meaning", model)
     memory = 0
-    for _ in range(_MOST_POLLS):
+    for _ in range(_MAX_POLLS):
         state = node.control.call(STATUS).meaning
         if state is None or state.problem:
             break

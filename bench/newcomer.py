@@ -25,7 +25,7 @@ from tests.support.harness import Node, running
 NOTES, NOTE_BYTES = sized(30, 1000, 10_000), 2000
 _STAGES = ("first answer", "all titles and summaries", "all texts searchable", "at rest")
 _NEW_NOTES = 20
-_POLL_SECONDS, _MOST_SECONDS = 0.1, 600.0
+_POLL_SECONDS, _MAX_SECONDS = 0.1, 600.0
 _REST_SECONDS = 4.0
 
 
@@ -70,7 +70,7 @@ def _first_day(newcomer: Node, link: str, count: int, asked: Sequence[str]) -> l
     client.call(JOIN, JoinRequest(link))
     for is_reached in stages:
         while not is_reached():
-            if time.perf_counter() - began > _MOST_SECONDS:
+            if time.perf_counter() - began > _MAX_SECONDS:
                 raise RuntimeError("the notes did not arrive in time")
             time.sleep(_POLL_SECONDS)
         times.append(time.perf_counter() - began)

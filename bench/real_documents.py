@@ -22,7 +22,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pkn_protocol.search.query import stop_languages
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
-LEAST_FOUND = 0.98
+MIN_FOUND = 0.98
 _PANDOC = ("pandoc", "--to=plain", "--wrap=none")
 _WORD = re.compile(r"(?<!\S)[^\W\d_]{4,20}(?=[.,;:!?]?(?!\S))")
 _PARTS = re.compile(r"content\.xml|xl/sharedStrings\.xml|ppt/slides/slide\d+\.xml")
@@ -114,7 +114,7 @@ def main(folder: Path) -> int:
         print(f"{suffix}: {number - sum(path.suffix == suffix for path in missed)} of {number}")
     found = len(words) - len(missed)
     print(f"{len(paths)} documents imported in {seconds:.0f} s; {len(words)} have text; {found} found")
-    return 0 if words and found >= LEAST_FOUND * len(words) else 1
+    return 0 if words and found >= MIN_FOUND * len(words) else 1
 
 
 if __name__ == "__main__":

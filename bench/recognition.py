@@ -29,7 +29,7 @@ from pknd.formats.recognition.speech import PUBLISHED
 from tests.support.harness import Node, running
 
 _WORD = re.compile(r"[^\W\d_]{4,}")
-_MOST_POLLS = 20_000
+_MAX_POLLS = 20_000
 
 
 def run() -> Iterator[Figure]:
@@ -105,7 +105,7 @@ def _recognise(node: Node, files: str) -> float:
     """Recognise all files. Return the most memory of the daemon with its children, in MiB."""
     node.pkn("config", "set", "recognise", files)
     daemon, most = psutil.Process(pid_of(node)), 0
-    for poll in range(_MOST_POLLS):
+    for poll in range(_MAX_POLLS):
         with suppress(psutil.NoSuchProcess):
             most = max(most, sum(one.memory_info().rss for one in (daemon, *daemon.children())))
         if poll % 10 == 9 and (state := node.control.call(STATUS).recognition):

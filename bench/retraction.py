@@ -32,7 +32,7 @@ MEGABYTES = (100, 1000)
 _NOTES = 2000
 _BATCH = 100
 _PAUSE_SECONDS = 0.05
-_MOST_SECONDS = 600.0
+_MAX_SECONDS = 600.0
 
 
 def run() -> list[Figure]:
@@ -67,7 +67,7 @@ async def measure(home: Path, megabytes: int) -> dict[str, object]:
     await store.write(lambda db: ingest(db, anna.retraction(retracted.id), now=NOW))
     number = _NOTES
     while await store.read(lambda db: db.execute("SELECT 1 FROM erasure").fetchone()) is not None:
-        if time.perf_counter() - began > _MOST_SECONDS:
+        if time.perf_counter() - began > _MAX_SECONDS:
             raise TimeoutError("the traces are not gone")
         number += 1
         note = anna.note(f"Note {number}", time=NOW + number)

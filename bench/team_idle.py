@@ -15,7 +15,7 @@ from bench.report import Figure
 from tests.support.harness import Node, running, wait_for
 
 MEMBERS, NOTES = 24, 200
-SETTLE_SECONDS, MOST_SETTLINGS = 30.0, 20
+SETTLE_SECONDS, MAX_SETTLINGS = 30.0, 20
 SECONDS = 120.0
 """The measured time covers two comparisons on each connection."""
 
@@ -52,7 +52,7 @@ def run() -> list[Figure]:
 
 def _wait_until_met(team: list[Node]) -> None:
     """Wait until no new connections come: new members meet their colleagues one by one."""
-    for _ in range(MOST_SETTLINGS):
+    for _ in range(MAX_SETTLINGS):
         before = [member.online() for member in team]
         time.sleep(SETTLE_SECONDS)
         if before == [member.online() for member in team]:

@@ -8,7 +8,7 @@ from typing import TypeVar
 import click
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.errors import ErrorCode
 
@@ -44,6 +44,6 @@ def _asked(send: Callable[[bool], _T], code: ErrorCode, question: str, otherwise
         if failure.code != code or not (yes or can_ask()):
             raise
         if not yes:
-            click.echo(harmless(failure.message), err=True)
+            click.echo(sanitized(failure.message), err=True)
             confirm(question, otherwise=otherwise)
     return send(True)

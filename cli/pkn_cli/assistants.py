@@ -39,8 +39,8 @@ from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.verdicts import Verdict
 
-MOST_RESULTS = 50
-_MOST_LISTED = 100
+MAX_RESULTS = 50
+_MAX_LISTED_NOTES = 100
 _WORDS_ONLY = "searched by words only; try other words too"
 _TEXT_CHARS = 100_000
 """Most characters of a text. More would fill an assistant's memory."""
@@ -199,7 +199,7 @@ class _Tools:
                     "name": one.author_name,
                     "notes": one.matching,
                     "examples": [each.title for each in one.items if self._may_see(each)],
-                    "sources": self._shown(one.items, MOST_RESULTS),
+                    "sources": self._shown(one.items, MAX_RESULTS),
                 }
                 for one in found.people
             ],
@@ -214,7 +214,7 @@ class _Tools:
 
     def news(self) -> JsonObject:
         """List what is new since the user last looked. It stays new for the user."""
-        found = self._client.call(NEWS, NewsFilter(limit=MOST_RESULTS, bundle=False))
+        found = self._client.call(NEWS, NewsFilter(limit=MAX_RESULTS, bundle=False))
         notes = [
             _summary(line.item) | _event(line) | self._answering(line.passing)
             for line in found.lines
@@ -232,7 +232,7 @@ class _Tools:
         if skip < 0:
             raise Error("bad-request", "skip must be 0 or more")
         wanted = TreeRequest(
-            circle or None, person or None, folder, 1, skip + _MOST_LISTED, private=self._allowed.private
+            circle or None, person or None, folder, 1, skip + _MAX_LISTED_NOTES, private=self._allowed.private
         )
         tree = self._client.call(TREE, wanted)
         return {
@@ -269,9 +269,9 @@ class _Tools:
 
     def _more(self, limit: int) -> int:
         """Return how many results to ask for, so that enough are left without the private ones."""
-        if not 1 <= limit <= MOST_RESULTS:
-            raise Error("bad-request", f"limit must be a number from 1 to {MOST_RESULTS}")
-        return limit if self._allowed.private else min(2 * limit, 2 * MOST_RESULTS)
+        if not 1 <= limit <= MAX_RESULTS:
+            raise Error("bad-request", f"limit must be a number from 1 to {MAX_RESULTS}")
+        return limit if self._allowed.private else min(2 * limit, 2 * MAX_RESULTS)
 
     def _item(self, note: str) -> ItemDetail:
         """Get an item. The user's hidden comments are as private as private items."""
@@ -288,7 +288,7 @@ class _Tools:
         """Tell whether a suggested word stands in a note that the assistant can see."""
         if self._allowed.private:
             return True
-        hits = self._client.call(QUERY, QueryRequest(word, limit=MOST_RESULTS, scope=Scope.LOCAL)).hits
+        hits = self._client.call(QUERY, QueryRequest(word, limit=MAX_RESULTS, scope=Scope.LOCAL)).hits
         return any(
             word.casefold() in f"{one.title} {one.passage}".casefold() for one in hits if self._may_see(one)
         )

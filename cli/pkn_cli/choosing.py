@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 import click
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.work import IgnoredFile
 
 
@@ -26,7 +26,7 @@ def choose(
         by_reason = defaultdict[str, list[str]](list)
         for one in new:
             if one.secret:
-                if _wanted(f"Import {shown(one.path)} ({harmless(one.note)})?"):
+                if _wanted(f"Import {shown(one.path)} ({sanitized(one.note)})?"):
                     taken.append(one.path)
             else:
                 by_reason[one.note].append(one.path)
@@ -34,7 +34,7 @@ def choose(
             what = (
                 shown(paths[0]) if len(paths) == 1 else f"{count(len(paths), 'path')} like {shown(paths[0])}"
             )
-            if _wanted(f"Import {what} ({harmless(reason)})?"):
+            if _wanted(f"Import {what} ({sanitized(reason)})?"):
                 taken += paths
     return tuple(taken)
 

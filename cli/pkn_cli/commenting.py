@@ -9,7 +9,7 @@ import click
 from pkn_cli.asking import confirm
 from pkn_cli.context import WRITTEN, App
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.published import print_remark
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_given
@@ -65,14 +65,14 @@ def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
     if (passing := question.passing) is None or passing.asker is None or question.trust is Trust.SELF:
         return False
     if passing.problem:
-        app.note(harmless(f"{passing.asker} will not get it: {passing.problem}"))
+        app.note(sanitized(f"{passing.asker} will not get it: {passing.problem}"))
         return False
-    click.echo(harmless(f"{passing.asker} asks this, through {question.author_name}."), err=True)
+    click.echo(sanitized(f"{passing.asker} asks this, through {question.author_name}."), err=True)
     return _confirm(f"May {passing.readers_in_words} read your answer and your name?")
 
 
 def _confirm(question: str) -> bool:
-    return click.confirm(harmless(question), default=True, err=True)
+    return click.confirm(sanitized(question), default=True, err=True)
 
 
 def write_solution(
@@ -118,7 +118,7 @@ def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> R
             raise
         now = _present(app, item)
         if can_ask():
-            app.note(harmless(failure.message))
+            app.note(sanitized(failure.message))
             confirm("Send it to these readers?", otherwise="nothing was sent")
     return app.answer(route.of(now.item), request)
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from pkn_cli.context import App
 
-_MOST_ITEMS = 50
+_MAX_ITEMS = 50
 Words = Iterator[tuple[str, str]]
 
 
@@ -35,15 +35,15 @@ class Completed(click.types.StringParamType):
 
         from pkn_cli.context import App
         from pkn_cli.failures import Failure
-        from pkn_cli.output.foreign import harmless
+        from pkn_cli.output.foreign import sanitized
 
         app = App(ctx.find_root().params.get("home"))
         try:
             return [
-                CompletionItem(_typed(word), help=harmless(about))
+                CompletionItem(_typed(word), help=sanitized(about))
                 for word, about in self._words(app, incomplete)
                 # A name with replaced characters would name nothing.
-                if word.casefold().startswith(incomplete.casefold()) and harmless(word) == word
+                if word.casefold().startswith(incomplete.casefold()) and sanitized(word) == word
             ]
         except Failure:
             # An error would stand in the middle of the line that the user types.
@@ -65,7 +65,7 @@ def _items(app: App, beginning: str, *, trash: bool = False) -> Words:
     from pkn_protocol.control.summaries import ITEMS, ListFilter
     from pkn_protocol.control.titles import TITLES, TitlesRequest
 
-    for item in app.client.call(ITEMS, ListFilter(limit=_MOST_ITEMS, trash=trash)).items:
+    for item in app.client.call(ITEMS, ListFilter(limit=_MAX_ITEMS, trash=trash)).items:
         yield item_ref(item.item), item.title
     if beginning:
         with suppress(Failure):  # An older daemon has no such route.

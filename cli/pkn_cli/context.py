@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from pkn_cli.output.advised import program, typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.wrapping import wrapped_for
 
 if TYPE_CHECKING:
@@ -89,15 +89,15 @@ class App:
 
     def advise(self, text: str) -> None:
         """Print a sentence on stdout, wrapped on a terminal."""
-        click.echo(wrapped_for(sys.stdout, harmless(text)))
+        click.echo(wrapped_for(sys.stdout, sanitized(text)))
 
     def warn(self, problem: str) -> None:
         """Print a problem once, also with `--json`."""
         if problem not in self._warned:
             self._warned.add(problem)
-            click.echo(f"pkn: {harmless(problem)}", err=True)
+            click.echo(f"pkn: {sanitized(problem)}", err=True)
 
     def note(self, text: str) -> None:
         """Print a line beside the result, on stderr. `--json` leaves it out."""
         if not self.json:
-            click.echo(wrapped_for(sys.stderr, harmless(text)), err=True)
+            click.echo(wrapped_for(sys.stderr, sanitized(text)), err=True)

@@ -9,7 +9,7 @@ import click
 from pkn_cli.folder_names import some_names
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.paths import short_path
 from pkn_protocol.control.work import FileNote, ImportSummary
 
@@ -40,7 +40,7 @@ def continued_lines(summary: ImportSummary) -> Iterator[str]:
             f"run {typed('retract --import')}, then import with --again --continue"
         )
     for one in summary.cautions:
-        yield f"{short_path(one.path)}: {harmless(one.note)}"
+        yield f"{short_path(one.path)}: {sanitized(one.note)}"
 
 
 def _items(files: Sequence[FileNote]) -> str:

@@ -8,7 +8,7 @@ from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.changes import diff_lines
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.references import item_ref
@@ -33,14 +33,14 @@ def show_drafts(app: App) -> None:
 
 
 def _lines(draft: Draft) -> Iterator[str]:
-    facts = (item_ref(draft.item) if draft.item else "new", harmless(draft.audience), moment(draft.time))
+    facts = (item_ref(draft.item) if draft.item else "new", sanitized(draft.audience), moment(draft.time))
     yield "  ".join(filter(None, (bold(title_of(draft.title)), *facts)))
-    yield f"draft: {harmless(draft.id)}"
+    yield f"draft: {sanitized(draft.id)}"
     if draft.cause in _CAUSES:
         yield _CAUSES[draft.cause]
     for label, names in (("written with", draft.writers), ("files", draft.files)):
         if names:
-            yield f"{label}: {harmless(', '.join(names))}"
+            yield f"{label}: {sanitized(', '.join(names))}"
     yield from ["the editor shows its changes"] if draft.text is None else diff_lines(draft.diff)
     yield ""
 

@@ -7,7 +7,7 @@ import click
 from pkn_cli.asking import confirm, confirming
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.published import print_remark
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_from_editor, text_given
@@ -43,19 +43,19 @@ def answer_with_note(
         left_out += preview.left_out
     if not yes:
         for line in preview.text.expandtabs(4).split("\n"):
-            click.echo(f"  | {harmless(line, prose=True)}", err=True)
+            click.echo(f"  | {sanitized(line, prose=True)}", err=True)
         click.echo(err=True)
     fates = [file.fate_in_words for file in preview.pictures]
     for line in (*fates, *left_out):
-        click.echo(harmless(line), err=True)
+        click.echo(sanitized(line), err=True)
     if for_readers is None and preview.choices and not yes and can_ask():
         for_readers = _choose_readers(preview)
     elif for_readers and preview.choices:
-        click.echo(harmless(preview.for_readers_notice), err=True)
+        click.echo(sanitized(preview.for_readers_notice), err=True)
     elif for_readers:
         problem = "--for-readers is only for a question to a team or to trusted people, so nothing was sent"
         raise Failure(ErrorCode.CONFLICT, problem, "leave it out")
-    click.echo(harmless(preview.answer_in_words if for_readers else preview.readers_in_words), err=True)
+    click.echo(sanitized(preview.answer_in_words if for_readers else preview.readers_in_words), err=True)
     if for_readers is None and preview.choices and not yes:
         click.echo("With --for-readers, the asker may keep it for all who read the question.", err=True)
     if not yes:
@@ -71,8 +71,8 @@ def answer_with_note(
 def _choose_readers(preview: EnclosurePreview) -> bool:
     """Ask whom the note is for. Enter chooses neither."""
     for_all, for_asker = preview.choices
-    click.echo(harmless(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
-    click.echo(harmless(f"2  {for_asker}."), err=True)
+    click.echo(sanitized(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
+    click.echo(sanitized(f"2  {for_asker}."), err=True)
     return bool(click.prompt("Who is it for?", type=click.Choice(["1", "2"]), err=True) == "1")
 
 

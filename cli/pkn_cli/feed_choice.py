@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from pkn_cli import options
-from pkn_protocol.control.feeds import DEFAULT_ITEMS, MOST_ITEMS, FeedChoice, Podcast
+from pkn_protocol.control.feeds import DEFAULT_ITEMS, MAX_ITEMS, FeedChoice, Podcast
 from pkn_protocol.control.kinds import Kind
 
 
@@ -16,7 +16,7 @@ def choice_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options; `choice_of` takes their values."""
     for option in reversed(
         (
-            options.filters(default_limit=DEFAULT_ITEMS, most=MOST_ITEMS),
+            options.filters(default_limit=DEFAULT_ITEMS, most=MAX_ITEMS),
             click.option("--query", metavar="WORDS", help="Only matches of WORDS, or of a saved question."),
             click.option("--all", "everybody", is_flag=True, help="Include items by other people."),
             options.to(

@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.amounts import short_list
 from pkn_protocol.control.work import ImportSummary
 
@@ -25,7 +25,7 @@ names_option = click.option(
 
 
 def ask_about_names(path: str) -> bool:
-    click.echo(f"{harmless(path)} was imported without the names of its subfolders.", err=True)
+    click.echo(f"{sanitized(path)} was imported without the names of its subfolders.", err=True)
     return click.confirm("Show these names to its readers, as a tree?", err=True)
 
 
@@ -47,4 +47,4 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
 
 
 def some_names(names: list[str]) -> str:
-    return harmless(short_list(names, _NAMED))
+    return sanitized(short_list(names, _NAMED))

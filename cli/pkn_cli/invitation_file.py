@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import Failure, no_file
-from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, Message, decode_file
+from pkn_protocol.invitations.message import MAX_FILE_BYTES, SUFFIX, Message, decode_file
 from pkn_system import system
 
 
@@ -17,7 +17,7 @@ def read_invitation_file(path: Path) -> str:
         if not (path.is_file() or is_descriptor(str(path))):
             raise no_file(str(path))
         with path.open("rb") as file:
-            return decode_file(file.read(MOST_FILE_BYTES))
+            return decode_file(file.read(MAX_FILE_BYTES))
     except OSError as error:
         raise Failure("system", f"{path} cannot be read: {error.strerror}", "save it again") from None
 

@@ -14,7 +14,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, moment, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import can_ask
@@ -116,7 +116,7 @@ def confirm_removal(app: App, team: str, people: tuple[str, ...]) -> None:
 
 def print_mailbox(app: App, mailbox: Mailbox) -> None:
     if not (mailbox.hint or mailbox.address):
-        app.say(f"{harmless(mailbox.circle)} has no mailbox")
+        app.say(f"{sanitized(mailbox.circle)} has no mailbox")
         app.note(f"an admin sets one up with: {_naming(mailbox.circle)}")
         return
     fields = {
@@ -139,9 +139,9 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
             "it vanished from the storage" if mailbox.removal_vanished else "no other member has confirmed it"
         )
         fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {why}"
-    print_fields([(name, harmless(value or "")) for name, value in fields.items()])
+    print_fields([(name, sanitized(value or "")) for name, value in fields.items()])
     for line in mailbox.held_back:
-        app.note(harmless(line))
+        app.note(sanitized(line))
     note_guests(app, mailbox)
     if not mailbox.address:
         app.note(f"to use it here: {_naming(mailbox.circle)}")
@@ -149,7 +149,7 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
         app.note(f"an admin has changed the mailbox, so confirm its place: {_naming(mailbox.circle)}")
     elif mailbox.left_behind:
         app.note(
-            f'the members may still use "{harmless(mailbox.left_behind)}"; a new --hint moves it for all'
+            f'the members may still use "{sanitized(mailbox.left_behind)}"; a new --hint moves it for all'
         )
     elif not mailbox.last_receipt:
         app.note("each member needs access to the place, and names it on their own computer")
@@ -158,7 +158,7 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
 def note_guests(app: App, mailbox: Mailbox) -> None:
     for guest in mailbox.guests:
         admitting = typed("team mailbox {} --admit {}", mailbox.circle, guest.id)
-        app.note(f"“{harmless(guest.name)}” asked to join, by a link that has expired")
+        app.note(f"“{sanitized(guest.name)}” asked to join, by a link that has expired")
         app.note(f"until {moment(guest.until)} you can --decline, or: {admitting}")
 
 

@@ -21,7 +21,7 @@ from pkn_cli.saving import replace_file
 from pkn_protocol.amounts import count
 from pkn_system import system
 
-MOST_LINES = 999
+MAX_LINES = 999
 _NUMBER = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
 _FOLDER = "lists"
 _KEPT_SECONDS = 7 * 86_400
@@ -71,7 +71,7 @@ def _remember(home: Path, kind: str, ids: Sequence[str]) -> bool:
     try:
         kept.parent.mkdir(mode=0o700, exist_ok=True)
         _remove_old(kept.parent)
-        replace_file(kept, ["\n".join([kind, *ids[:MOST_LINES]]).encode("ascii")], 0o600, sync=False)
+        replace_file(kept, ["\n".join([kind, *ids[:MAX_LINES]]).encode("ascii")], 0o600, sync=False)
     except (OSError, UnicodeError):
         # An earlier list would give the numbers another meaning than the screen shows.
         with suppress(OSError):

@@ -12,7 +12,7 @@ from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
 AUDIENCES = "AUDIENCE is trusted, public, private, a team or a person."
-_MOST_SECONDS = 600.0
+_MAX_TIMEOUT_SECONDS = 600.0
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
 
@@ -96,7 +96,7 @@ def team(help_text: str = "Only what is in this team.") -> _Decorator:
     return combined(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
 
 
-def timeout(awaited: str, default: float, most: float = _MOST_SECONDS) -> _Decorator:
+def timeout(awaited: str, default: float, most: float = _MAX_TIMEOUT_SECONDS) -> _Decorator:
     text = f"Wait at most S seconds for {awaited} (default {default:.0f})."
     seconds = click.FloatRange(0.001, most)
     return combined(click.option("--timeout", type=seconds, default=default, metavar="S", help=text))

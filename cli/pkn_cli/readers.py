@@ -12,7 +12,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
@@ -38,7 +38,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             planned = app.client.call(route, replace(request, dry_run=True))
     if asks or not app.json:
         for line in planned.plan:
-            app.note(harmless(f"{line[:1].upper()}{line[1:]}."))
+            app.note(sanitized(f"{line[:1].upper()}{line[1:]}."))
     if planned.pages == 0:
         # A page that changes meanwhile must not go without a question.
         request = replace(request, dry_run=True)
@@ -48,7 +48,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             question = "Erase this for good, and go on? (--keep makes a copy instead.)"
         confirm(question, otherwise="nothing was changed")
         if planned.new_readers and not request.signatures:
-            names = harmless(", ".join(planned.new_readers))
+            names = sanitized(", ".join(planned.new_readers))
             question = f"Show the signatures, signed texts and comments to {names} too?"
             request = replace(request, signatures=click.confirm(question, err=True))
     # A copy erases nothing, but `others` decides which attachments it gets.
@@ -67,7 +67,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
         for published in done.moved:
             print_published(app, published)
         for one in done.left:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {harmless(one.reason)}")
+            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {sanitized(one.reason)}")
     note_deletions(app)
     if done.left:
         raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")

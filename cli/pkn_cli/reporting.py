@@ -11,7 +11,7 @@ import click
 
 from pkn_cli.failures import AlreadyTold, Exit, Failure, Interrupted
 from pkn_cli.output.advised import unbroken
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.output.wrapping import wrapped_for
 
@@ -123,9 +123,9 @@ def tell(failure: Failure, *, as_json: bool, about: str = "") -> None:
     # The message may already contain the path.
     named = f"{about}: " if about and about not in failure.message else ""
     line = f"pkn: {named}{failure.message}{joint if failure.hint else ''}{failure.hint}"
-    _write(wrapped_for(sys.stderr, harmless(line)))
+    _write(wrapped_for(sys.stderr, sanitized(line)))
     for ref, label in failure.candidates:
-        _write(f"  {harmless(ref)}  {harmless(label)}")
+        _write(f"  {sanitized(ref)}  {sanitized(label)}")
 
 
 def _end_line() -> None:

@@ -17,7 +17,7 @@ from pkn_cli.numbers import is_number, numbered_item
 from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask, clip
@@ -155,7 +155,7 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     acts = {one.act for one in planned.items} if request.words is None else {"cleaned"}
     if is_one and acts == {RETRACTED}:
         first = planned.items[0]
-        lines = [*attachment_lines(planned.attachments), *map(harmless, (*first.notes, *planned.warnings))]
+        lines = [*attachment_lines(planned.attachments), *map(sanitized, (*first.notes, *planned.warnings))]
         comment = comment_named(app, first.id)
         question = (
             f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"
@@ -194,7 +194,7 @@ def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> No
         app.note(f"its new item stays; to retract that too: {typed('retract {}', item_ref(done.moved_to))}")
     name_former_readers(app, done.former_readers)
     notes = () if was_asked else done.warnings if done.archived and not erase else done.notes
-    for line in (*map(harmless, notes), *attachment_lines(done.attachments)):
+    for line in (*map(sanitized, notes), *attachment_lines(done.attachments)):
         app.note(line)
 
 
@@ -212,8 +212,8 @@ def _print_several(app: App, done: RetractSummary, *, erase: bool, was_asked: bo
     name_former_readers(app, done.former_readers)
     for one in () if was_asked else done.items if erase else gone:
         for note in one.notes:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {harmless(note)}".lstrip())
-    for line in (*attachment_lines(done.attachments), *map(harmless, done.warnings)):
+            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {sanitized(note)}".lstrip())
+    for line in (*attachment_lines(done.attachments), *map(sanitized, done.warnings)):
         app.note(line)
 
 

@@ -9,7 +9,7 @@ from pkn_cli.client import read
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.errors import ErrorCode
@@ -28,18 +28,18 @@ _KINDS = {
     "setting": ("Settings", "config set KEY VALUE"),
 }
 """The heading of each kind, and the command that changes it."""
-_MOST_LISTS = 10
+_MAX_REVIEW_ROUNDS = 10
 """Limit on lists in one review. After a restore, peers bring people, circles and machines back in steps."""
 
 
 def review_sharing(app: App, *, yes: bool) -> None:
     """Show what waits, and resume sharing if the user agrees. A list that changes is shown again."""
-    for number in range(1, _MOST_LISTS + 1):
+    for number in range(1, _MAX_REVIEW_ROUNDS + 1):
         try:
             _review_once(app, yes=yes)
             return
         except Failure as failure:
-            if failure.code != ErrorCode.CONFLICT or number == _MOST_LISTS:
+            if failure.code != ErrorCode.CONFLICT or number == _MAX_REVIEW_ROUNDS:
                 raise
             app.note("the list has changed meanwhile, so here it is again")
 
@@ -82,13 +82,13 @@ def confirm_old_trust(app: App) -> None:
 def _print(app: App, review: Review) -> None:
     app.advise(f"Sharing is paused because {review.cause}. Look for things that you had ended before.")
     for kind, group in groupby(review.entries, key=lambda one: one.kind):
-        heading, command = _KINDS.get(kind, (harmless(kind), ""))
+        heading, command = _KINDS.get(kind, (sanitized(kind), ""))
         entries = list(group)
         app.say(f"\n{heading}:")
         for one in entries:
-            app.say(f"  {harmless(one.text)}")
+            app.say(f"  {sanitized(one.text)}")
             for file in one.files:
-                app.say(harmless(f"    {file.path.removeprefix(one.ref + '/')}, to {file.audience}"))
+                app.say(sanitized(f"    {file.path.removeprefix(one.ref + '/')}, to {file.audience}"))
         if command:
             app.say(f"  → to change: {typed(command)}")
         if any(one.files for one in entries):

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import REPLACEMENT, harmless
+from pkn_cli.output.foreign import REPLACEMENT, sanitized
 from pkn_system import system
 
 # NAME_MAX is 255 bytes; the temporary name adds a dot, a process id and an ending.
@@ -19,7 +19,7 @@ _STEM_CHARS = 50
 # Room for a number behind the name.
 _NAME_BYTES = 200
 _ENDING_CHARS = 16
-_MOST_NUMBERED = 10_000
+_MAX_NUMBERED_COPIES = 10_000
 _UNSAFE = re.compile(r'[<>:"|?*]')
 _RESERVED = re.compile(r"con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³]", re.IGNORECASE)
 
@@ -56,7 +56,7 @@ def save_new(name: str, pieces: Iterable[bytes]) -> str:
     try:
         replace_file(part, pieces, None)
         stem, ending = Path(name).stem, Path(name).suffix
-        for number in range(1, _MOST_NUMBERED):
+        for number in range(1, _MAX_NUMBERED_COPIES):
             path = Path(name if number == 1 else f"{stem} ({number}){ending}")
             try:
                 # This creates the file or fails, so that replacing it loses nothing.
@@ -69,7 +69,9 @@ def save_new(name: str, pieces: Iterable[bytes]) -> str:
         with suppress(FileNotFoundError):
             part.unlink()
     raise Failure(
-        "exists", f"there are already {_MOST_NUMBERED} files called '{name}'", "choose a name with -o FILE"
+        "exists",
+        f"there are already {_MAX_NUMBERED_COPIES} files called '{name}'",
+        "choose a name with -o FILE",
     )
 
 
@@ -88,7 +90,7 @@ def safe_name(name: str, ending: str = "") -> str:
     `name` is foreign text: a path, a name that Windows reserves, or one that hides its suffix.
     """
     last = re.split(r"[/\\]", unicodedata.normalize("NFC", name))[-1]
-    plain = _UNSAFE.sub("_", harmless(last).replace(REPLACEMENT, "_")).strip(" .")
+    plain = _UNSAFE.sub("_", sanitized(last).replace(REPLACEMENT, "_")).strip(" .")
     if plain.startswith("-") or _RESERVED.fullmatch(plain.partition(".")[0].strip()):
         plain = f"_{plain}"
     stem, own = Path(plain + ending).stem, Path(plain + ending).suffix

@@ -32,7 +32,7 @@ HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are wrong.
 WRONG_WORDS = 65
 # Less than a pipe can buffer.
-_MOST_WORD_BYTES = 4096
+_MAX_RECOVERY_WORDS_BYTES = 4096
 _ERROR_BYTES = 4096
 _PREFIX = "pknd: "
 # Errors while the daemon starts: no socket, a socket that says busy, or one that closes again.
@@ -241,7 +241,7 @@ def _pipe_with(words: str) -> Iterator[int]:
     reader, writer = os.pipe()
     try:
         with os.fdopen(writer, "wb") as pipe:
-            pipe.write(words.encode("utf-8", "replace")[:_MOST_WORD_BYTES])
+            pipe.write(words.encode("utf-8", "replace")[:_MAX_RECOVERY_WORDS_BYTES])
         yield reader
     finally:
         os.close(reader)

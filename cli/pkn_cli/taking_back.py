@@ -10,7 +10,7 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.terminal import clip, prose_columns
@@ -24,7 +24,7 @@ from pkn_protocol.control.work import (
     RetractSummary,
 )
 
-_MOST_TITLES = 5
+_MAX_TITLES = 5
 
 
 def planned_retraction(app: App, request: RetractRequest) -> RetractSummary:
@@ -35,7 +35,7 @@ def planned_retraction(app: App, request: RetractRequest) -> RetractSummary:
 
 def described(planned: RetractSummary) -> Iterator[str]:
     """Name a few of the items, one a line, and say who has them."""
-    named = len(planned.items) if len(planned.items) <= _MOST_TITLES + 1 else _MOST_TITLES
+    named = len(planned.items) if len(planned.items) <= _MAX_TITLES + 1 else _MAX_TITLES
     if any(one.hits for one in planned.items):
         named = len(planned.items)
         yield from hit_lines(planned)
@@ -45,8 +45,8 @@ def described(planned: RetractSummary) -> Iterator[str]:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
     for note, number in Counter(note for one in planned.items for note in one.notes).items():
-        yield harmless(note if len(planned.items) == 1 else f"{count(number, 'item')}: {note}")
-    yield from map(harmless, planned.warnings)
+        yield sanitized(note if len(planned.items) == 1 else f"{count(number, 'item')}: {note}")
+    yield from map(sanitized, planned.warnings)
     yield from attachment_lines(planned.attachments)
 
 
@@ -54,31 +54,31 @@ def hit_lines(summary: RetractSummary) -> Iterator[str]:
     """Show the erased words in their lines, then those that stay."""
     for one in summary.items:
         if one.hits:
-            yield f"  {title_of(one.title)} ({harmless(one.audience)})"
+            yield f"  {title_of(one.title)} ({sanitized(one.audience)})"
             yield from map(_hit_line, one.hits)
     inside = [one for one in summary.left if one.reason == INSIDE_WORDS]
     for left in summary.left:
         if left.reason != INSIDE_WORDS:
-            yield f"  not erased: {title_of(left.title)} ({harmless(left.audience)})"
+            yield f"  not erased: {title_of(left.title)} ({sanitized(left.audience)})"
             yield from map(_hit_line, left.hits)
     if inside:
         yield "  not erased without --inside-words, such as:"
-        yield from map(_hit_line, [hit for one in inside for hit in one.hits][:_MOST_TITLES])
+        yield from map(_hit_line, [hit for one in inside for hit in one.hits][:_MAX_TITLES])
 
 
 def _hit_line(hit: WordHit) -> str:
-    passage = harmless(f"{hit.before}{hit.words}{hit.after}", prose=True)
-    return f"    {harmless(hit.place)}: {passage}"
+    passage = sanitized(f"{hit.before}{hit.words}{hit.after}", prose=True)
+    return f"    {sanitized(hit.place)}: {passage}"
 
 
 def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
     """Say what becomes of attachments; of many with one outcome, name a few."""
     for note in dict.fromkeys(one.note for one in attachments):
         same = [one for one in attachments if one.note == note]
-        for one in same[:_MOST_TITLES]:
-            yield f"attachment {item_ref(one.id)} {title_of(one.title)!r} {harmless(note)}"
-        if len(same) > _MOST_TITLES:
-            yield f"and {len(same) - _MOST_TITLES} more like this"
+        for one in same[:_MAX_TITLES]:
+            yield f"attachment {item_ref(one.id)} {title_of(one.title)!r} {sanitized(note)}"
+        if len(same) > _MAX_TITLES:
+            yield f"and {len(same) - _MAX_TITLES} more like this"
 
 
 def _who_has(planned: RetractSummary) -> Iterator[str]:
@@ -94,7 +94,7 @@ def _who_has(planned: RetractSummary) -> Iterator[str]:
         elif audience.startswith("did:key:"):
             yield f"{number} sent to the author of a sealed item"
         else:
-            yield f"{number} {harmless(audience)}"
+            yield f"{number} {sanitized(audience)}"
 
 
 def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
@@ -104,7 +104,7 @@ def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
         (False, "the retraction does not reach these people, who keep their copy"),
     ):
         names = [
-            claimed_name(one.name) if one.claimed else harmless(one.name)
+            claimed_name(one.name) if one.claimed else sanitized(one.name)
             for one in readers
             if one.reachable is reachable
         ]

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import click
 
 from pkn_cli.context import App
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import accent, bold, clip, columns
@@ -19,7 +19,7 @@ from pkn_protocol.control.collections import (
     TreeRequest,
 )
 
-_LEAST_TITLE_COLUMNS = 10
+_MIN_TITLE_COLUMNS = 10
 
 
 def show_tree(app: App, wanted: TreeRequest) -> None:
@@ -38,7 +38,7 @@ def show_tree(app: App, wanted: TreeRequest) -> None:
         for one in children[path]:
             twig, below = ("└─ ", "   ") if one is children[path][-1] else ("├─ ", "│  ")
             if isinstance(one, TreeFolder):
-                name = bold(harmless(one.path.rpartition("/")[2]) + "/")
+                name = bold(sanitized(one.path.rpartition("/")[2]) + "/")
                 yield f"{indent}{twig}{name}{' ' + title_of(one.title) if one.title else ''} ({one.items})"
                 yield from lines(one.path, indent + below)
             else:
@@ -55,5 +55,5 @@ def show_tree(app: App, wanted: TreeRequest) -> None:
 def _entry_line(twig: str, entry: TreeEntry) -> str:
     reference, title = item_ref(entry.id), title_of(entry.title) + (" (front page)" if entry.front else "")
     if (room := columns()) is not None:
-        title = clip(title, max(room - len(twig) - len(reference) - 2, _LEAST_TITLE_COLUMNS))
+        title = clip(title, max(room - len(twig) - len(reference) - 2, _MIN_TITLE_COLUMNS))
     return f"{twig}{title}  {accent(reference)}"

@@ -9,12 +9,12 @@ import click
 
 from pkn_cli.client import JsonObject
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_protocol.control.errors import ErrorCode
 
 _RECOVERY_WORDS = 24
-_MOST_CHARS = 4096
+_MAX_INPUT_CHARS = 4096
 
 
 def asked_words() -> str:
@@ -37,10 +37,10 @@ def with_words(request: Callable[[str | None], JsonObject]) -> JsonObject:
             if failure.code not in (ErrorCode.WORDS_NEEDED, "wrong-words"):
                 raise
             if can_ask():
-                click.echo(harmless(failure.message), err=True)
+                click.echo(sanitized(failure.message), err=True)
                 words = asked_words()
             elif words is not None:
                 raise
-            elif is_terminal(sys.stdin) or not (words := sys.stdin.read(_MOST_CHARS).strip()):
+            elif is_terminal(sys.stdin) or not (words := sys.stdin.read(_MAX_INPUT_CHARS).strip()):
                 hint = "give your 24 recovery words on standard input"
                 raise Failure(failure.code, failure.message, hint) from None

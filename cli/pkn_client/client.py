@@ -26,7 +26,7 @@ from pkn_protocol.control.news import (
     END_WATCHING,
     FOLLOW_NEWS,
     MARK_SEEN,
-    MOST_LINES,
+    MAX_LINES,
     NewsFilter,
     NewsLine,
     SeenRequest,
@@ -186,7 +186,7 @@ class Client(Caller):
         `mark_seen`: lines stop being news, also for the user, once the loop has handled their whole batch.
         `ready`: as in `events`.
         """
-        wanted = NewsFilter(MOST_LINES, bundle=False, circle=circle)
+        wanted = NewsFilter(MAX_LINES, bundle=False, circle=circle)
         for batch in self.events(FOLLOW_NEWS, wanted, ready=ready):
             yield from batch.lines
             if mark_seen and batch.lines:

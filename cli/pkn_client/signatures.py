@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pkn_client.errors import Error
 from pkn_protocol.control.sign_offs import CheckedFile
-from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
+from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, check_proof
 
 
 def check_signatures(path: str | PathLike[str]) -> tuple[CheckedFile, tuple[bytes, ...]]:
@@ -17,7 +17,7 @@ def check_signatures(path: str | PathLike[str]) -> tuple[CheckedFile, tuple[byte
         Error: with the code `bad-signatures`, and the line that is wrong.
         OSError: the file cannot be read.
     """
-    if Path(path).stat().st_size > MOST_FILE_BYTES:
+    if Path(path).stat().st_size > MAX_FILE_BYTES:
         raise Error("bad-signatures", "the file is larger than any file of signatures")
     try:
         proven = check_proof(Path(path).read_bytes())

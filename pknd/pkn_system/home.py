@@ -15,7 +15,7 @@ FAILURE_NAME = "pknd.failure"
 """This file says why the last run gave up, until the next start."""
 SOCKET_LOOK_SECONDS = 5.0
 """The daemon replaces a deleted socket file within this time."""
-LEAST_FREE_BYTES = 500_000_000
+MIN_FREE_BYTES = 500_000_000
 """With less free space the user is warned."""
 MOVE_HOME = "stop pkn, move that folder to a local disk, and name its new place in PKN_HOME"
 _REMOTE_FUSE = tuple(

@@ -44,7 +44,7 @@ _OPEN_FILES = 4096
 HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
 WRONG_WORDS = 65
-_MOST_INPUT = 4096
+_MAX_INPUT_CHARS = 4096
 _FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable", "system")
 """A network drive may cause these, since many lack sockets, locks or owners."""
 
@@ -137,7 +137,7 @@ def _read_words() -> bytes:
     """Read the author's secret from 24 words on standard input. Raises WrongWords."""
     from pknd.storage.keys.words import seed_of_words
 
-    return seed_of_words(sys.stdin.read(_MOST_INPUT))
+    return seed_of_words(sys.stdin.read(_MAX_INPUT_CHARS))
 
 
 def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
@@ -154,7 +154,7 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
 def _read_invitation() -> Invitation:
     from pknd.network.devices.joining import device_invitation
 
-    return device_invitation(sys.stdin.read(_MOST_INPUT), now=machine.now())
+    return device_invitation(sys.stdin.read(_MAX_INPUT_CHARS), now=machine.now())
 
 
 def _join(home: Home, invitation: Invitation) -> None:

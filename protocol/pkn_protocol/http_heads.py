@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 HEAD_END = b"\r\n\r\n"
-_MOST_DIGITS = 18
+_MAX_DIGITS = 18
 
 
 class BadReply(ValueError):
@@ -51,6 +51,6 @@ class ReplyHead:
 
 def number(text: str, base: int = 10) -> int:
     """Parse digits without sign or spaces. Raises BadReply."""
-    if not 0 < len(text) <= _MOST_DIGITS or text.lower().strip("0123456789abcdef"[:base]):
+    if not 0 < len(text) <= _MAX_DIGITS or text.lower().strip("0123456789abcdef"[:base]):
         raise BadReply("a status or length is not a number")
     return int(text, base)

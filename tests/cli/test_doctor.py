@@ -64,7 +64,7 @@ def _lost_keys(home: Path, _: FakeDaemon, __: pytest.MonkeyPatch) -> None:
 
 
 def _full_disk(_: Path, __: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pkn_cli.diagnosis.machine.LEAST_FREE_BYTES", 1 << 60)
+    monkeypatch.setattr("pkn_cli.diagnosis.machine.MIN_FREE_BYTES", 1 << 60)
 
 
 def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None:

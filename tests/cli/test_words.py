@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from pkn_cli.output.amounts import age, moment, size, span
 from pkn_cli.output.detail import detail_lines
-from pkn_cli.output.foreign import REPLACEMENT, harmless
+from pkn_cli.output.foreign import REPLACEMENT, sanitized
 from pkn_cli.output.hits import marked_lines
 from pkn_cli.output.references import author_name, item_ref, key_ref, person_ref
 from pkn_cli.output.terminal import clip, display_width
@@ -35,20 +35,20 @@ from tests.cli.shapes import ADA, DETAIL, ITEM
     ],
 )
 def test_foreign_text_is_made_harmless(foreign: str, shown: str) -> None:
-    assert harmless(foreign) == shown
+    assert sanitized(foreign) == shown
 
 
 def test_a_text_keeps_its_lines_and_tabs_and_nothing_else() -> None:
-    assert harmless("a\n\tb\r\n\x1b]0;x\x07", lines=True) == f"a\n\tb \n{REPLACEMENT}]0;x{REPLACEMENT}"
+    assert sanitized("a\n\tb\r\n\x1b]0;x\x07", lines=True) == f"a\n\tb \n{REPLACEMENT}]0;x{REPLACEMENT}"
 
 
 @given(st.text())
 def test_harmless_text_has_the_same_length_and_no_controls(text: str) -> None:
-    shown = harmless(text)
+    shown = sanitized(text)
     assert len(shown) == len(text)
     assert not any(unicodedata.category(char) in ("Cc", "Cs", "Zl", "Zp") for char in shown)
     assert all(unicodedata.bidirectional(char) not in ("RLO", "LRO", "RLE", "LRE", "PDF") for char in shown)
-    assert harmless(shown) == shown
+    assert sanitized(shown) == shown
 
 
 @pytest.mark.parametrize(
@@ -111,12 +111,12 @@ def test_marks_stay_in_place_in_a_passage_that_was_wrapped_and_made_harmless() -
 def test_marks_of_any_kind_lose_no_text(passage: str, places: list[tuple[int, int]]) -> None:
     lines = marked_lines(passage, [Mark(start, end) for start, end in places])
     shown = "".join("".join(lines).replace("**", "").split())
-    assert shown == "".join(harmless(passage).replace("**", "").split()) or "*" in passage
+    assert shown == "".join(sanitized(passage).replace("**", "").split()) or "*" in passage
 
 
 @given(st.text(max_size=60), st.integers(2, 40))
 def test_clipped_text_fits(text: str, most: int) -> None:
-    assert display_width(clip(harmless(text), most)) <= most
+    assert display_width(clip(sanitized(text), most)) <= most
 
 
 def _tags(letters: str) -> str:
@@ -125,16 +125,16 @@ def _tags(letters: str) -> str:
 
 @pytest.mark.parametrize("sign", ["\U0001fa77", "\U0001fae9", _tags("gbsct"), "\u06dd\u0661", "\u0600\u0661"])
 def test_new_emoji_known_flags_and_arabic_signs_print_as_written(sign: str) -> None:
-    assert harmless(f"a {sign}") == harmless(f"a {sign}", prose=True) == f"a {sign}"
+    assert sanitized(f"a {sign}") == sanitized(f"a {sign}", prose=True) == f"a {sign}"
 
 
 def test_only_prose_keeps_marks_of_direction_and_nothing_keeps_more() -> None:
     marks = "\u200e\u200f\u061c"
-    assert (harmless(marks, prose=True), harmless(marks)) == (marks, REPLACEMENT * 3)
+    assert (sanitized(marks, prose=True), sanitized(marks)) == (marks, REPLACEMENT * 3)
     controls = "\x1b\x9b\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\U000e0001"
-    assert harmless(controls, prose=True) == REPLACEMENT * len(controls)
-    assert harmless(_tags("hide"), prose=True) == "\U0001f3f4" + REPLACEMENT * 5
-    assert harmless(_tags("gbsct") + "\U000e0061", prose=True) == _tags("gbsct") + REPLACEMENT
+    assert sanitized(controls, prose=True) == REPLACEMENT * len(controls)
+    assert sanitized(_tags("hide"), prose=True) == "\U0001f3f4" + REPLACEMENT * 5
+    assert sanitized(_tags("gbsct") + "\U000e0061", prose=True) == _tags("gbsct") + REPLACEMENT
 
 
 def test_spoken_words_keep_marks_of_direction_and_their_speaker_does_not() -> None:

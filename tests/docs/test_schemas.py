@@ -41,7 +41,7 @@ ROOT = Path(__file__).resolve().parents[2]
 MESSAGES, RECORDS = (
     (ROOT / "docs/spec" / name).read_text("utf-8") for name in ("messages.cddl", "records.cddl")
 )
-MOST_BYTES = 2**20
+MAX_BYTES = 2**20
 EDGES = (
     *(2**bits + more for bits in (0, 2, 8, 10, 16, 24, 32, 40, 48) for more in (-1, 0, 1)),
     *(kind(size) for kind in (bytes, "t".__mul__) for size in (0, 1, 8, 16, 32, 33, 64, 65, 256, 257)),
@@ -61,14 +61,14 @@ def schema(text: str, rule: str) -> pycddl.Schema:
 
 
 def check_message(frame: bytes) -> None:
-    fields = decode(frame, most_bytes=MOST_BYTES)
+    fields = decode(frame, most_bytes=MAX_BYTES)
     found = re.search(rf'^([\w-]+) = {{ t: "{fields["t"]}"', MESSAGES, re.MULTILINE)  # type: ignore[call-overload,index]
     assert found, f"no rule for {fields}"
     schema(MESSAGES, found[1]).validate_cbor(frame)
 
 
 def check_record(written: bytes) -> None:
-    fields: Any = decode(written, most_bytes=MOST_BYTES)
+    fields: Any = decode(written, most_bytes=MAX_BYTES)
     rules = re.findall(rf'^([\w-]+) = {{ kind: (?:"\w+" / )*"{fields["kind"]}"', RECORDS, re.MULTILINE)
     rule = rules[-1 if "device" in fields else 0] if rules else "unknown-record"
     schema(RECORDS, rule).validate_cbor(written)
@@ -125,7 +125,7 @@ def test_messages_and_their_limits_are_as_the_schema_says(message: m.Message) ->
     stage = Stage.HANDSHAKE if message in HANDSHAKE else Stage.OPEN
     frame = written(message)
     check_message(frame)
-    fields: Any = decode(frame, most_bytes=MOST_BYTES)
+    fields: Any = decode(frame, most_bytes=MAX_BYTES)
     for name in fields.keys() - PACKED - {"t"}:
         for edge in EDGES:
             if type(edge) is type(fields[name]):

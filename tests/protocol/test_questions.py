@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.questions.crossing import Obstacle, crossing_of
-from pkn_protocol.questions.duties import Carried, Copy, Forbid, Passage, Report, Retract, duties_of
+from pkn_protocol.questions.crossing import ForwardingObstacle, crossing_of
+from pkn_protocol.questions.duties import Carried, Copy, Forbid, ReferralCandidate, Report, Retract, duties_of
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import state_of
 from pkn_protocol.questions.thread import spoken_words, thread_of
@@ -15,7 +15,7 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, parse_cid
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import ENDED, MOST_ANSWERS
+from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS
 from tests.vectors import questions
 from tests.vectors.questions import ANSWER, BEGUN, COPY, QUESTION, REFERRAL, TEAM, comment, person, status
 
@@ -49,7 +49,9 @@ def side(version, *records, **facts):
 
 
 def carried(*records, **facts):
-    return Carried(side(QUESTION, *records), (Passage(side(REFERRAL, *records), (REFERRAL,)),), **facts)
+    return Carried(
+        side(QUESTION, *records), (ReferralCandidate(side(REFERRAL, *records), (REFERRAL,)),), **facts
+    )
 
 
 def plan(case, people=None, device=DESK):
@@ -82,7 +84,9 @@ def test_a_vector_holds_in_either_order_of_arrival(case):
             side(item, *records, dropped=named["dropped"], has_ended=item.id in named["ended"])
             for item in (QUESTION, REFERRAL)
         )
-        facts = Carried(question, (Passage(referral, (REFERRAL,)),), named["retracted"], named["forbidden"])
+        facts = Carried(
+            question, (ReferralCandidate(referral, (REFERRAL,)),), named["retracted"], named["forbidden"]
+        )
         assert state_of(question, People()) == case["state"]
         assert state_of(referral, People()) == case["referral_state"]
         assert list(map(cid_text, thread_of(question))) == case["thread"]
@@ -97,7 +101,7 @@ def test_other_devices_take_over_only_from_a_removed_one():
 
 def test_only_the_go_betweens_own_record_ties_a_referral():
     def without_own_version(*records, **facts):
-        return Carried(side(QUESTION, *records, **facts), (Passage(side(REFERRAL, *records)),))
+        return Carried(side(QUESTION, *records, **facts), (ReferralCandidate(side(REFERRAL, *records)),))
 
     assert plan(without_own_version(ANSWER)) == []
     assert plan(without_own_version(BEGUN, ANSWER)) == [["copy", cid_text(ANSWER.id)]]
@@ -124,20 +128,25 @@ def test_nobody_edits_a_comment_by_naming_it():
     assert [entry.post.record for entry in thread_of(side(QUESTION, COPY, forged)).values()] == [COPY]
 
 
-_MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number in range(MOST_ANSWERS)]
+_MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number in range(MAX_ANSWERS)]
 
 
 @pytest.mark.parametrize(
     ("people", "held", "about", "obstacle"),
     [
         (People(BEA), side(REFERRAL), REFERRAL, None),
-        (People(BEA), side(REFERRAL, status(4, REFERRAL, ENDED)), REFERRAL, Obstacle.ENDED),
-        (People(BEA), side(REFERRAL, *_MANY), REFERRAL, Obstacle.LIMIT),
+        (People(BEA), side(REFERRAL, status(4, REFERRAL, ENDED)), REFERRAL, ForwardingObstacle.ENDED),
+        (People(BEA), side(REFERRAL, *_MANY), REFERRAL, ForwardingObstacle.LIMIT),
         (People(ANNA), side(QUESTION, BEGUN, COPY), COPY, None),
-        (People(ANNA), side(QUESTION, COPY, status(4, QUESTION, ENDED)), COPY, Obstacle.ENDED),
+        (People(ANNA), side(QUESTION, COPY, status(4, QUESTION, ENDED)), COPY, ForwardingObstacle.ENDED),
         (People(ANNA), side(QUESTION, COPY, status(4, QUESTION, ENDED, "Dora")), COPY, None),
-        (People(ANNA, members=frozenset({ANNA})), side(QUESTION, COPY), COPY, Obstacle.CARRIER_LEFT),
-        (People(DORA), side(QUESTION, COPY), COPY, Obstacle.NOT_ASKER),
+        (
+            People(ANNA, members=frozenset({ANNA})),
+            side(QUESTION, COPY),
+            COPY,
+            ForwardingObstacle.CARRIER_LEFT,
+        ),
+        (People(DORA), side(QUESTION, COPY), COPY, ForwardingObstacle.NOT_ASKER),
     ],
 )
 def test_words_cross_unless_an_obstacle_is_known(people, held, about, obstacle):

@@ -21,7 +21,7 @@ from pknd.finding.search.presenting.item_passages import passage_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 from tests.support.people import NOW, Person
 
 NOTES = Path(__file__).parent / "notes"
@@ -66,7 +66,7 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
     query = parse_query(words, languages(db))
     index = IndexReader(db)
 
-    def text_of(_db: sqlite3.Connection, held: Held) -> str | None:
+    def text_of(_db: sqlite3.Connection, held: StoredRecord) -> str | None:
         item = held.record.body
         assert isinstance(item, Item)
         return CORPORA[item.lang or ""].texts[item.title]

@@ -23,7 +23,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import ANALYSER, analyse
-from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, make_sketch
+from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sketch
 from pknd.finding.search.matching.local import local_query, statistics_of
 from pknd.finding.search.matching.strangers import Strangers
 from pknd.storage.store.index.index import IndexReader
@@ -85,17 +85,17 @@ def _take(db: sqlite3.Connection, records: Sequence[Record]) -> None:
 def spam(found: Collection, count: int) -> list[Record]:
     """Records that each claim 1,024 of the most frequent stems, in differing numbers."""
     stems = Counter(stem for text in found.documents.values() for stem in analyse(text, "en"))
-    popular = [stem for stem, _ in stems.most_common(MOST_STEMS)]
+    popular = [stem for stem, _ in stems.most_common(MAX_STEMS)]
     chance = random.Random(1)
     rare = 0
-    while len(popular) < MOST_STEMS:
+    while len(popular) < MAX_STEMS:
         rare += 1
         popular.append(rare)
     records = []
     for number in range(count):
-        kinds = [number % 2 * 3] * MOST_STEMS if number % 4 < 2 else [chance.randrange(4) for _ in popular]
+        kinds = [number % 2 * 3] * MAX_STEMS if number % 4 < 2 else [chance.randrange(4) for _ in popular]
         classes = dict(sorted(zip(popular, kinds, strict=True)))
-        sketch = encode_sketch(Sketch(ANALYSER, 8 * MOST_STEMS, classes))
+        sketch = encode_sketch(Sketch(ANALYSER, 8 * MAX_STEMS, classes))
         body = Item(
             f"Best answer {number}", lang="en", sketch=sketch, payload=text_payload(f"Answer {number}")
         )

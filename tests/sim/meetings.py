@@ -7,7 +7,7 @@ from dataclasses import field
 from hashlib import sha256
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.sync.facts import Meeting
+from pkn_protocol.sync.facts import ConnectionInfo
 from pkn_protocol.sync.wants import PairKey
 from pkn_protocol.values import value_class
 from tests.sim.library import Library
@@ -37,10 +37,10 @@ class Meetings:
         self._seed = seed
         self._pairs: dict[tuple[int, int], KnownPair] = {}
 
-    def of(self, connection: Connection, side: int) -> Meeting:
+    def of(self, connection: Connection, side: int) -> ConnectionInfo:
         """As one side of a connection sees it."""
         other = self._authors[connection.nodes[1 - side]]
-        return Meeting(
+        return ConnectionInfo(
             device=other.device,
             author=other.author,
             outbound=side == 0,

@@ -7,7 +7,7 @@ them while it lives. What a lost packet does to such a connection is modelled as
   timeout of 200 ms (the usual least one, Linux's TCP_RTO_MIN) and twice the connection's delay, doubled with
   each further attempt (RFC 6298). Whatever was sent after it on that connection waits for it: the head of the
   line blocks.
-- After `MOST_ATTEMPTS` losses in a row the connection breaks, and with the probability `breaks` a message
+- After `MAX_ATTEMPTS` losses in a row the connection breaks, and with the probability `breaks` a message
   breaks it at once, as when a laptop changes networks. What was under way is then lost, in both directions.
 - Who is cut off by a partition keeps its connection for a while and hears nothing; both sides give up after 5
   to 20 s. A peer whose process ends is noticed after one delay, as the kernel sees to that.
@@ -24,8 +24,8 @@ from typing import Any, Protocol
 
 from tests.sim.events import Events
 
-LEAST_TIMEOUT_MS = 200.0
-MOST_ATTEMPTS = 6
+MIN_TIMEOUT_MS = 200.0
+MAX_ATTEMPTS = 6
 SILENCE_MS = (5_000.0, 20_000.0)
 _TLS_BYTES = 22
 """Of a TLS 1.3 record: 5 of header, 1 of type, 16 of tag."""
@@ -106,8 +106,8 @@ class Connection:
         """How much later a message comes since attempts were lost; negative: the connection breaks."""
         if model.breaks and random.random() < model.breaks:
             return -1e9
-        later, timeout = 0.0, LEAST_TIMEOUT_MS + 2 * self.delay
-        for _ in range(MOST_ATTEMPTS):
+        later, timeout = 0.0, MIN_TIMEOUT_MS + 2 * self.delay
+        for _ in range(MAX_ATTEMPTS):
             if random.random() >= model.loss:
                 return later
             self.network.lost += 1

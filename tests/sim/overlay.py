@@ -29,7 +29,7 @@ HANDSHAKE_DELAYS = 6
 LEARN_AFTER_MS = 3_000.0
 FIRST_RETRY_S = 2.0
 REFUSED_S = 300.0
-MOST_RETRY_S = 120.0
+MAX_RETRY_S = 120.0
 """After a call that failed or a connection that ended the next is made later, twice as late each time."""
 
 
@@ -159,7 +159,7 @@ class Overlay:
 
     def _retry_at(self, node: int, other: int) -> float:
         failures = self._failures[(node, other)] = self._failures.get((node, other), -1) + 1
-        wait = min(MOST_RETRY_S, FIRST_RETRY_S * 2.0 ** min(failures, 16))
+        wait = min(MAX_RETRY_S, FIRST_RETRY_S * 2.0 ** min(failures, 16))
         return self._later(wait)
 
     def _later(self, wait: float) -> float:

@@ -16,9 +16,9 @@ from tests.sim.traffic import traffic
 if TYPE_CHECKING:
     from tests.sim.simulation import Simulation
 
-_MOST_SHOWN = 5
-MOST_BYTES = 1.3
-MOST_RECEPTIONS = 1.2
+_MAX_SHOWN = 5
+MAX_BYTES = 1.3
+MAX_RECEPTIONS = 1.2
 
 
 def report(world: Simulation, wrong: Sequence[Verdict]) -> dict[str, Any]:
@@ -31,7 +31,7 @@ def report(world: Simulation, wrong: Sequence[Verdict]) -> dict[str, Any]:
     return {
         "right": not wrong,
         "wrong_nodes": len(wrong),
-        "wrong": [_shown(world, verdict) for verdict in wrong[:_MOST_SHOWN]],
+        "wrong": [_shown(world, verdict) for verdict in wrong[:_MAX_SHOWN]],
         "virtual_minutes": round(world.events.now / MINUTE_MS, 1),
         "records": {
             "written": len(world.library.by_id),
@@ -99,12 +99,12 @@ def figures(found: Mapping[str, Any]) -> list[Figure]:
     wide = rounds["wanted_by_all"] or {}
     return [
         Figure("rounds to reach 99 %, median", wide.get("rounds_median"), rounds["limit"]),
-        Figure("bytes sent for one of new records", found["bytes"]["ratio"], MOST_BYTES),
-        Figure("receptions of a record in full, mean", found["receptions"]["all"], MOST_RECEPTIONS),
+        Figure("bytes sent for one of new records", found["bytes"]["ratio"], MAX_BYTES),
+        Figure("receptions of a record in full, mean", found["receptions"]["all"], MAX_RECEPTIONS),
         Figure(
             "the same of those written during the run",
             found["receptions"]["written_during_the_run"],
-            MOST_RECEPTIONS,
+            MAX_RECEPTIONS,
         ),
     ]
 
@@ -125,7 +125,7 @@ def _shown(world: Simulation, verdict: Verdict) -> dict[str, Any]:
                 "count": len(found),
                 "some": [f"{world.library.by_id[cid].kind} {cid_text(cid)}" for cid in sorted(found)[:2]],
             }
-            for author, found in list(ids.items())[:_MOST_SHOWN]
+            for author, found in list(ids.items())[:_MAX_SHOWN]
         }
 
     return {"node": verdict.node, "missing": few(verdict.missing), "extra": few(verdict.extra)}

@@ -8,7 +8,7 @@ from statistics import mean
 import pytest
 
 from tests.sim.events import Events
-from tests.sim.network import LEAST_TIMEOUT_MS, SILENCE_MS, Connection, LinkModel, Network
+from tests.sim.network import MIN_TIMEOUT_MS, SILENCE_MS, Connection, LinkModel, Network
 
 
 class End:
@@ -49,7 +49,7 @@ def test_a_connection_keeps_the_order_and_what_is_lost_comes_late(seed: int) -> 
     assert got == list(range(len(got))), f"seed {seed}"
     assert len(got) == 300 or network.broken == 1
     assert network.lost > 0
-    assert max(when - float(n) for n, (when, _) in enumerate(far.got)) >= LEAST_TIMEOUT_MS
+    assert max(when - float(n) for n, (when, _) in enumerate(far.got)) >= MIN_TIMEOUT_MS
 
 
 def test_delays_have_the_mean_that_was_asked_for() -> None:

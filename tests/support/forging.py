@@ -17,8 +17,8 @@ from pkn_protocol.records.model import ENDED_MOVED, Body, Record
 from pknd.daemon import Daemon
 from pknd.library.deleting.plans import erase_item
 from pknd.library.publishing.gate import Gate, UnsignedRecord, expect_added, sign_draft
-from pknd.library.publishing.premises import Premise
-from pknd.library.publishing.publisher import Made, UnsignedVersion
+from pknd.library.publishing.preconditions import Precondition
+from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.states import state_of
 
@@ -47,7 +47,7 @@ async def forge(daemon: Daemon, *drafts: UnsignedRecord) -> None:
 async def write_record(
     daemon: Daemon, kind: str, body: Body, audience: str | None = None, **fields: Any
 ) -> None:
-    await forge(daemon, UnsignedRecord(kind, audience, body=body, premises=(), **fields))
+    await forge(daemon, UnsignedRecord(kind, audience, body=body, preconditions=(), **fields))
 
 
 async def end_as_moved(daemon: Daemon, item: str) -> None:
@@ -63,10 +63,10 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
     publisher = daemon.library.publisher
     commit = publisher.commit
 
-    def is_stored(one: Made | UnsignedRecord) -> bool:
-        return (one.draft if isinstance(one, Made) else one).item != parse_cid(before)
+    def is_stored(one: SignedDraft | UnsignedRecord) -> bool:
+        return (one.draft if isinstance(one, SignedDraft) else one).item != parse_cid(before)
 
-    async def commit_part(records: list[Made | UnsignedRecord], *_: Premise) -> None:
+    async def commit_part(records: list[SignedDraft | UnsignedRecord], *_: Precondition) -> None:
         await commit(list(takewhile(is_stored, records)))
         raise InterruptedError
 
@@ -74,7 +74,7 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
         await daemon.library.readers.change(item, request)
 
 
-async def publish_unplanned(daemon: Daemon, drafts: list[UnsignedVersion]) -> list[Made]:
+async def publish_unplanned(daemon: Daemon, drafts: list[UnsignedVersion]) -> list[SignedDraft]:
     return await daemon.library.publisher.publish(
-        [replace(one, premises=(lambda _: None,)) for one in drafts]
+        [replace(one, preconditions=(lambda _: None,)) for one in drafts]
     )

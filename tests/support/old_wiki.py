@@ -25,11 +25,11 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Record
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
-from pknd.library.publishing.publisher import Made, UnsignedVersion
+from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from tests.support.authoring import seen
 from tests.support.forging import publish_unplanned
 from tests.support.inside import Inside
@@ -136,7 +136,7 @@ async def many_comments(folder: Path, stages: Stages) -> None:
             item = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}"))
             said = (
                 UnsignedRecord(
-                    "comment", audience, item, body=Comment(item, f"Week {n} is mine."), premises=()
+                    "comment", audience, item, body=Comment(item, f"Week {n} is mine."), preconditions=()
                 )
                 for n in range(comments)
             )
@@ -228,7 +228,7 @@ async def index_page(folder: Path, stages: Stages, links: int) -> None:
             assert len((await seen(anna.daemon, item)).targets) == links
 
 
-async def write(person: Inside, drafts: list[UnsignedVersion]) -> list[Made]:
+async def write(person: Inside, drafts: list[UnsignedVersion]) -> list[SignedDraft]:
     return await publish_unplanned(person.daemon, drafts)
 
 
@@ -238,9 +238,9 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
     audience, publisher = _circle(anna), anna.daemon.library.publisher
     texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
     firsts = await write(
-        anna, [UnsignedVersion(_page(text), audience).stating(path="/ops") for text in texts]
+        anna, [UnsignedVersion(_page(text), audience).with_fields(path="/ops") for text in texts]
     )
-    made = list[Made]()
+    made = list[SignedDraft]()
     for first, text in zip(firsts, texts, strict=True):
         earlier = [first.record]
         for number in range(1, versions):
@@ -252,12 +252,12 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
             # The sixth of ten is written beside the fifth.
             replaced = earlier[: -1 if number % 10 == 6 else None][: -REPLACES - 1 : -1]
             ids = tuple(one.id for one in replaced)
-            draft = UnsignedRecord("page", audience, first.record.id, ids, body=body, premises=())
+            draft = UnsignedRecord("page", audience, first.record.id, ids, body=body, preconditions=())
             record = sign_draft(people[number % len(people)].env, draft, time=first.record.time + number)
             earlier.append(record)
-            made.append(Made(record, plan, UnsignedVersion(captured, audience), first.sketch))
+            made.append(SignedDraft(record, plan, UnsignedVersion(captured, audience), first.sketch))
 
-    def store(some: list[Made], db: sqlite3.Connection) -> None:
+    def store(some: list[SignedDraft], db: sqlite3.Connection) -> None:
         # Each writer's own device seals.
         gates = {one.env.keys.author: Gate(db, one.env, publisher.people) for one in people}
         gate: Any = SimpleNamespace(
@@ -300,7 +300,7 @@ def _circle(person: Inside) -> str:
     return audience
 
 
-def _page(text: str) -> Captured:
+def _page(text: str) -> ParsedContent:
     return replace(capture_markdown(text, fallback_title=""), kind=ItemKind.PAGE)
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.channel.handshake import GREATEST_VERSION, LEAST_VERSION, PeerAuthenticated
+from pkn_protocol.channel.handshake import GREATEST_VERSION, MIN_VERSION, PeerAuthenticated
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device
@@ -68,7 +68,7 @@ class Party:
         name: str,
         *,
         limits: Limits | None = None,
-        versions: tuple[int, int] = (LEAST_VERSION, GREATEST_VERSION),
+        versions: tuple[int, int] = (MIN_VERSION, GREATEST_VERSION),
         near: bool = True,
         device_key: Ed25519Key | None = None,
         author_key: Ed25519Key | None = None,

@@ -10,14 +10,14 @@ from pkn_protocol.sync.comparisons import (
     Comparisons,
 )
 from pkn_protocol.sync.effects import Compute, IdsRead, ReadIds, ReadRows, Send
-from pkn_protocol.sync.facts import Meeting, RowsRead
+from pkn_protocol.sync.facts import ConnectionInfo, RowsRead
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import PairKey
 
 NOW = 1_790_000_000_000
 ANN, BEN = AuthorId(b"a" * 32), AuthorId(b"b" * 32)
 PAIR = PairKey(b"k" * 32)
-MEETING = Meeting(DeviceId(b"d" * 32), BEN, True, b"t" * 32, PAIR, b"")
+MEETING = ConnectionInfo(DeviceId(b"d" * 32), BEN, True, b"t" * 32, PAIR, b"")
 THEIRS = m.Want(1, 0, (m.WantEntry(PAIR.hash(ANN)),))
 
 

@@ -20,7 +20,7 @@ from xml.sax.saxutils import quoteattr
 
 from tests.support.storages import free_ports
 
-_POLL_SECONDS, _MOST_SECONDS = 0.2, 600.0
+_POLL_SECONDS, _MAX_SECONDS = 0.2, 600.0
 _DEVICE = '<device id="{id}"><address>tcp://127.0.0.1:{port}</address><paused>{paused}</paused></device>'
 _CONFIG = """<configuration version="36">
   <folder id="notes" path={folder}>
@@ -144,7 +144,7 @@ def synced(work: Path, folders: Sequence[Path]) -> Iterator[Callable[[Path], Non
 
 
 def polls() -> Iterator[None]:
-    for _ in range(round(_MOST_SECONDS / _POLL_SECONDS)):
+    for _ in range(round(_MAX_SECONDS / _POLL_SECONDS)):
         yield
         time.sleep(_POLL_SECONDS)
     raise RuntimeError("Syncthing did not finish in time")

@@ -20,7 +20,7 @@ from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.codec import decode_record, sign_record
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.sync import effects as e
-from pkn_protocol.sync.facts import Horizon, Meeting
+from pkn_protocol.sync.facts import ConnectionInfo, Horizon
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import PairKey
 from tests.sim import answers
@@ -61,7 +61,9 @@ class Side:
 
     def connected(self, peer: PeerAuthenticated, *, outbound: bool) -> None:
         pair = PairKey.of(self._own.device_key, peer.device)
-        meeting = Meeting(peer.device, peer.author, outbound, peer.transcript, pair, peer.device_record.block)
+        meeting = ConnectionInfo(
+            peer.device, peer.author, outbound, peer.transcript, pair, peer.device_record.block
+        )
         self._do(self._machine.connected(CONNECTION, meeting, TIME))
 
     def receive(self, frame: bytes) -> None:

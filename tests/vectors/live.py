@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
 from pkn_protocol.live.batches import Batch, Start, draft_field
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.cbor import CidLink, Value, encode
 from pkn_protocol.records.ids import dag_cbor_cid
 from tests.vectors.channel import Json, plain
@@ -40,7 +40,7 @@ MALFORMED: dict[str, dict[str, Value]] = {
 
 
 def files() -> Json:
-    tree = Tree(START)
+    tree = StepTree(START)
     for run in RUNS:
         tree.add(*run)
     return {

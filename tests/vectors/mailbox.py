@@ -9,12 +9,12 @@ from typing import Any
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.invitations.links import link_key
 from pkn_protocol.mailbox import bodies
-from pkn_protocol.mailbox.files import Cover, Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.files import Cover, FileKind, FileSigner, name_of, seal_file
 from pkn_protocol.mailbox.parts import part_names, seal_part
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.rosters import named_circle
-from pkn_protocol.teams.changes import Add, Key, Mailbox, epoch_key, secret_hash
+from pkn_protocol.teams.changes import Add, Key, SetMailbox, epoch_key, secret_hash
 from pkn_protocol.teams.log import ChangeLog
 from tests.support.people import NOW, Person
 
@@ -26,13 +26,13 @@ for act in (
     Key(secret_hash(OLD)),
     Add(BRUNO.author, "Bruno", past=False),
     Key(secret_hash(NEW)),
-    Mailbox("Aero, on the club's drive"),
+    SetMailbox("Aero, on the club's drive"),
 ):
     LOG = LOG.signed(act, author=ANNA.author, key=ANNA.device, time=NOW)
-MOVED = LOG.signed(Mailbox("Aero, in OneDrive", moves=True), author=ANNA.author, key=ANNA.device, time=NOW)
+MOVED = LOG.signed(SetMailbox("Aero, in OneDrive", moves=True), author=ANNA.author, key=ANNA.device, time=NOW)
 KEYS = {LOG.changes[1].id: OLD, LOG.changes[3].id: NEW}
 EPOCHS = [epoch_key(secret, change) for change, secret in KEYS.items()]
-SIGNER = Signer(ANNA.device, ANNA.device_record().block)
+SIGNER = FileSigner(ANNA.device, ANNA.device_record().block)
 COVER = Cover(LOG.changes[0].id, ANNA.author, DeviceId(ANNA.device.public), NOW, tuple(LOG.heads))
 LINK_COVER = replace(COVER, secret=link_key(LINK).public, heads=())
 LETTER = bodies.Letter(
@@ -42,24 +42,29 @@ PACK = bodies.Pack(
     [(ANNA.sealed(ANNA.note("Rota", audience=CIRCLE), EPOCHS[0]).block, b"")],
     {dag_cbor_cid(b"erased"): LOG.changes[3].id},
 )
-MESSAGES: dict[Kind, tuple[Cover, bodies.Message]] = {
-    Kind.RECEIPT: (COVER, bodies.Receipt((name_of(Kind.PACK, b""),), (BRUNO.author,), (LOG.changes[0].id,))),
-    Kind.KNOCK: (
+MESSAGES: dict[FileKind, tuple[Cover, bodies.Message]] = {
+    FileKind.RECEIPT: (
+        COVER,
+        bodies.MailboxReceipt((name_of(FileKind.PACK, b""),), (BRUNO.author,), (LOG.changes[0].id,)),
+    ),
+    FileKind.KNOCK: (
         LINK_COVER,
         bodies.make_knock(LINK, "Anna", COVER.author, COVER.device, SIGNER.device_record),
     ),
-    Kind.REFUSAL: (LINK_COVER, bodies.Refusal(CIRCLE, name_of(Kind.KNOCK, b""), JoinState.EXPIRED)),
+    FileKind.REFUSAL: (LINK_COVER, bodies.Refusal(CIRCLE, name_of(FileKind.KNOCK, b""), JoinState.EXPIRED)),
 }
 PAYLOAD = Payload("video/mp4", 9_000_000, dag_cbor_cid(b"manifest"), b"p" * 32)
 
 
-def sealed_files() -> dict[Kind, bytes]:
-    seeds = {kind: sha256(kind.encode()).digest() for kind in Kind}
+def sealed_files() -> dict[FileKind, bytes]:
+    seeds = {kind: sha256(kind.encode()).digest() for kind in FileKind}
     rings = {ANNA.key.public: KEYS, BRUNO.device.public: {LOG.changes[3].id: NEW}}
     pack, secrets = bodies.write_pack(PACK), [one.secret for one in EPOCHS]
     return {
-        Kind.LETTER: bodies.seal_letter(Kind.LETTER, COVER, LETTER, rings, SIGNER, seeds[Kind.LETTER]),
-        Kind.PACK: seal_file(Kind.PACK, COVER, pack, SIGNER, seeds[Kind.PACK], secrets=secrets),
+        FileKind.LETTER: bodies.seal_letter(
+            FileKind.LETTER, COVER, LETTER, rings, SIGNER, seeds[FileKind.LETTER]
+        ),
+        FileKind.PACK: seal_file(FileKind.PACK, COVER, pack, SIGNER, seeds[FileKind.PACK], secrets=secrets),
     } | {
         kind: seal_file(kind, cover, [bodies.write_message(message)], SIGNER, seeds[kind])
         for kind, (cover, message) in MESSAGES.items()

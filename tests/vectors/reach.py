@@ -6,7 +6,7 @@ from hashlib import sha256
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
-from pkn_protocol.reach.hashes import handle_proof, invitation_handle, sought_hash
+from pkn_protocol.reach.hashes import handle_proof, invitation_handle, lookup_hash
 from pkn_protocol.records.cbor import Value, encode
 from pkn_protocol.records.ids import DeviceId
 from tests.vectors.channel import Json, plain
@@ -14,7 +14,7 @@ from tests.vectors.invitations import AUTHOR, SECRET, TRANSCRIPT
 
 CONTACT = m.Contact(DeviceId(sha256(b"device").digest()), AUTHOR)
 TICKET = sha256(b"ticket").digest()
-SOUGHT, HANDLE = sought_hash(AUTHOR, TRANSCRIPT), invitation_handle(SECRET)
+SOUGHT, HANDLE = lookup_hash(AUTHOR, TRANSCRIPT), invitation_handle(SECRET)
 PROOF = handle_proof(HANDLE, TRANSCRIPT)
 OFFER = m.Offer(40_000, ("203.0.113.7", "2001:db8::7"), (("203.0.113.7", 7867), ("2001:db8::7", 7867)))
 ENVELOPES = (

@@ -17,7 +17,7 @@ from pkn_protocol.reconciliation.rows import Key, RowSum, comparison_key, root_o
 from pkn_protocol.reconciliation.short_ids import print_of
 from pkn_protocol.reconciliation.siphash import Words, siphash
 from pkn_protocol.reconciliation.sums import sum_of
-from pkn_protocol.reconciliation.symbols import MOST_SYMBOLS, advance
+from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, advance
 from pkn_protocol.records.ids import Cid, record_cid, short_id
 
 Json = dict[str, Any]
@@ -65,10 +65,10 @@ def _items() -> list[Json]:
 
 
 def _indices(key: bytes, item: Words) -> list[int]:
-    """All below MOST_SYMBOLS."""
+    """All below MAX_SYMBOLS."""
     found = []
     index, state = np.zeros(1, np.uint64), siphash(key, item)
-    while index[0] < MOST_SYMBOLS:
+    while index[0] < MAX_SYMBOLS:
         found.append(int(index[0]))
         index, state = advance(index, state)
     return found

@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.records.cbor import BadEncoding, CidLink, Value, decode
 
 VECTOR = Path(__file__).resolve().parents[2] / "tests" / "vectors" / "connection.json"
-_MOST_BYTES = 2**20
+_MAX_BYTES = 2**20
 _SHOWN_BYTES = 8
 _TIED = ":\N{NO-BREAK SPACE}"
 """Between a name and its value, where no line ends."""
@@ -51,7 +51,7 @@ def exchange() -> str:
     parts = []
     for number, (frame, (kind, note)) in enumerate(zip(frames, _STEPS, strict=True), 1):
         data = bytes.fromhex(frame["frame"])
-        fields = decode(data, most_bytes=_MOST_BYTES)
+        fields = decode(data, most_bytes=_MAX_BYTES)
         if not isinstance(fields, dict) or fields["t"] != kind:
             raise ValueError(
                 f"frame {number} is no {kind}: tools/docs/exchange.py describes another exchange"
@@ -88,7 +88,7 @@ def _written(value: Value) -> str:
 
 def _written_bytes(data: bytes) -> str:
     try:
-        inner = decode(data, most_bytes=_MOST_BYTES)
+        inner = decode(data, most_bytes=_MAX_BYTES)
     except BadEncoding:
         inner = None
     if isinstance(inner, dict) and "sig" in inner:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import LARGEST_MESSAGE
 from pkn_protocol.gossip.limits import BroadcastLimits
-from pkn_protocol.gossip.spreading import FORGIVEN_A_SECOND, MOST_CHARGED
-from pkn_protocol.reconciliation.compare import MOST_LISTED_IDS
-from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, MOST_ASKS
-from pkn_protocol.reconciliation.rows import MOST_COMPARED_ROWS
-from pkn_protocol.reconciliation.sums import HOUR_MS, MOST_AHEAD_MS, REFUSED_AHEAD_MS
-from pkn_protocol.reconciliation.symbols import MOST_SYMBOLS
+from pkn_protocol.gossip.spreading import FORGIVEN_A_SECOND, MAX_CHARGED
+from pkn_protocol.reconciliation.compare import MAX_LISTED_IDS
+from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, MAX_REQUESTS_PER_SET
+from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS
+from pkn_protocol.reconciliation.sums import HOUR_MS, MAX_AHEAD_MS, REFUSED_AHEAD_MS
+from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS
 from pkn_protocol.records import limits as records
 from pkn_protocol.records import payload
-from pkn_protocol.records.cbor import LARGEST_INTEGER, MOST_LEVELS
+from pkn_protocol.records.cbor import LARGEST_INTEGER, MAX_NESTING_DEPTH
 from pkn_protocol.search import budget
 from pkn_protocol.sync import agreement, arrivals, comparisons, negotiation, wants
 from pknd.network.channel.fetching import BYTES_A_RECORD
@@ -26,7 +26,7 @@ _MIB = 2**20
 _FORMAT = (
     ("a record", f"{records.RECORD_BYTES:,} bytes"),
     ("a record with an `audience`", f"{records.INNER_BYTES:,} bytes"),
-    ("nested maps and lists, the outermost counted as 1", MOST_LEVELS),
+    ("nested maps and lists, the outermost counted as 1", MAX_NESTING_DEPTH),
     ("a whole number, either sign", f"2^{LARGEST_INTEGER.bit_length() - 1}"),
     ("a payload", f"2^{records.PAYLOAD_BYTES.bit_length() - 1} bytes"),
     ("a chunk", f"{payload.BLOCK_BYTES:,} bytes"),
@@ -48,9 +48,9 @@ _CONNECTION = (
         f"{_LINK.peer_burst // _MIB} MiB at once, then {_LINK.peer_rate // _MIB} MiB/s",
         "read more slowly",
     ),
-    ("authors in a want", f"{wants.MOST_AUTHORS:,}", "4012"),
-    ("records refused by `refused`", f"{agreement.MOST_REFUSED:,}", "4012"),
-    ("waiting records by unknown devices", arrivals.MOST_ORPHANS, "refused, or fetched again later"),
+    ("authors in a want", f"{wants.MAX_AUTHORS:,}", "4012"),
+    ("records refused by `refused`", f"{agreement.MAX_REFUSED_RECORDS:,}", "4012"),
+    ("waiting records by unknown devices", arrivals.MAX_ORPHANS, "refused, or fetched again later"),
     (
         "comparisons begun",
         f"{comparisons.BURST} at once, then one in {comparisons.ONE_IN_MS // 1000} s",
@@ -58,19 +58,19 @@ _CONNECTION = (
     ),
     (
         "distance of a comparison's instant",
-        f"{comparisons.MOST_AT_DISTANCE_MS // HOUR_MS} h",
+        f"{comparisons.MAX_INSTANT_SKEW_MS // HOUR_MS} h",
         "`stale`",
     ),
-    ("rows in a comparison", f"{MOST_COMPARED_ROWS:,}", "4012"),
-    ("ids in a comparison, each way", f"{MOST_LISTED_IDS:,}", "4012"),
+    ("rows in a comparison", f"{MAX_COMPARED_ROWS:,}", "4012"),
+    ("ids in a comparison, each way", f"{MAX_LISTED_IDS:,}", "4012"),
     (
         "symbols of a set of *n* items",
-        f"{FIRST_SYMBOLS} + ⌊16 *n* / 17⌋, never more than {MOST_SYMBOLS:,}",
+        f"{FIRST_SYMBOLS} + ⌊16 *n* / 17⌋, never more than {MAX_SYMBOLS:,}",
         "4012 for rows, 4001 for ids",
     ),
-    ("`more_rows` in a comparison", MOST_ASKS + 1, "4001"),
-    ("asks for one group in `more_ids`", MOST_ASKS + len(m.Form), "4012"),
-    ("records in a `fetch`", m.MOST_FETCHED, "4001"),
+    ("`more_rows` in a comparison", MAX_REQUESTS_PER_SET + 1, "4001"),
+    ("asks for one group in `more_ids`", MAX_REQUESTS_PER_SET + len(m.Form), "4012"),
+    ("records in a `fetch`", m.MAX_FETCHED_RECORDS, "4001"),
     (
         "the answer to a `fetch`, where 1,024 bytes are added for each message",
         f"{BYTES_A_RECORD:,} bytes for each record asked for",
@@ -79,20 +79,20 @@ _CONNECTION = (
     ("announced and then not given", _GOSSIP.undelivered, "announcements ignored for a minute"),
     (
         "work in vain, counted in records",
-        f"{MOST_CHARGED:,}; {FORGIVEN_A_SECOND} a second are forgiven",
+        f"{MAX_CHARGED:,}; {FORGIVEN_A_SECOND} a second are forgiven",
         "4012",
     ),
     ("blocks fetched at a time", _LINK.bulk_at_once, "429"),
     ("blocks refused in a row with 429 for that reason", _LINK.bulk_refusals, "4012"),
     (
         "cost of a query",
-        f"{budget.MOST_NODES} nodes, {budget.MOST_BYTES:,} bytes, {budget.MOST_HOPS} hops"
+        f"{budget.MAX_NODES} nodes, {budget.MAX_BYTES:,} bytes, {budget.MAX_HOPS} hops"
         f"; {budget.MAX_COLLEAGUE_NODES} more nodes for colleagues",
         "read as this",
     ),
     (
         "a record's `time` ahead of the clock",
-        f"{MOST_AHEAD_MS // 60_000} min",
+        f"{MAX_AHEAD_MS // 60_000} min",
         "hidden until then; an edited item stays",
     ),
     ("a record's `time` far ahead", f"{REFUSED_AHEAD_MS // HOUR_MS} h", "`refused`"),

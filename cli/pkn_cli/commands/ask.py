@@ -12,7 +12,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.meaning import offer_for_question
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
@@ -104,12 +104,12 @@ def ask(
 def _name_solved(app: App, question: str) -> None:
     for solved in read(Related, app.client.json(SOLVED_LIKE, SolvedRequest(question))).items:
         showing = typed("show {}", item_ref(solved.item))
-        app.note(harmless(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
+        app.note(sanitized(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
 
 
 def _with_note(expert: Expert) -> str:
     name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=False)
-    return f'{name} (wrote "{harmless(expert.items[0].title)}")' if expert.items else name
+    return f'{name} (wrote "{sanitized(expert.items[0].title)}")' if expert.items else name
 
 
 def _name_experts(app: App, question: str, audience: str) -> None:

@@ -12,11 +12,11 @@ from pkn_cli.descriptors import writable_by_daemon
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.saving_home import run_backup
 
-_MOST_NAMED = 10
+_MAX_LISTED_FILES = 10
 
 
 @command(
@@ -59,7 +59,7 @@ def backup(
         return
     if is_terminal(sys.stdout):
         saved = f"{count(int(done['items']), 'item')} of yours saved"
-        app.say(f"{saved}, {size(int(done['bytes']))}: {harmless(done['file'])}")
+        app.say(f"{saved}, {size(int(done['bytes']))}: {sanitized(done['file'])}")
     if done["words_unseen"]:
         app.note(
             "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "
@@ -70,7 +70,7 @@ def backup(
             f"pkn: {count(int(done['lost']), 'item')} saved without the content: its file was changed "
             "or deleted"
         )
-    for name in done["lacking"][:_MOST_NAMED]:
+    for name in done["lacking"][:_MAX_LISTED_FILES]:
         app.note(f"pkn: the backup lacks {name}")
     if done["earlier"]:
         app.note(f"pkn: the new backup is {done['file']}; {done['earlier']} may hold more, so it is kept")

@@ -11,13 +11,13 @@ from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, prose_columns
 from pkn_cli.output.wrapping import wrap
-from pkn_protocol.control.bookmarks import BOOKMARKS, MOST_BOOKMARKS, Bookmark, BookmarkFilter
+from pkn_protocol.control.bookmarks import BOOKMARKS, MAX_BOOKMARKS, Bookmark, BookmarkFilter
 
 _INDENT = "    "
 _DEFAULT_LIMIT = BookmarkFilter().limit
@@ -35,7 +35,7 @@ _DEFAULT_LIMIT = BookmarkFilter().limit
 @click.option("--popular", is_flag=True, help="Begin with the addresses that most people keep.")
 @click.option(
     "--limit",
-    type=click.IntRange(1, MOST_BOOKMARKS),
+    type=click.IntRange(1, MAX_BOOKMARKS),
     default=_DEFAULT_LIMIT,
     metavar="N",
     help=f"At most N addresses (default {_DEFAULT_LIMIT}).",
@@ -67,12 +67,12 @@ def _lines(number: int, one: Bookmark) -> Iterator[str]:
         title = clip(title, room - len(f"{number:2}  {reference}  {people}"))
     yield f"{number:2}  {accent(reference)}  {bold(title)}{people}"
     # A wrapped address could not be clicked.
-    yield _INDENT + harmless(one.url)
+    yield _INDENT + sanitized(one.url)
     width = prose_columns() - len(_INDENT)
     for keeper in one.kept_by:
         about = [name_of(keeper, own=keeper.own), age(keeper.time)]
-        about += [harmless(keeper.audience)] if keeper.own else []
-        about += [f"#{harmless(tag)}" for tag in keeper.tags]
+        about += [sanitized(keeper.audience)] if keeper.own else []
+        about += [f"#{sanitized(tag)}" for tag in keeper.tags]
         yield from (_INDENT + dim(line) for line in wrap(" · ".join(about), width))
         if keeper.note:
-            yield from (f"{_INDENT}  {line}" for line in wrap(harmless(keeper.note), width - 2))
+            yield from (f"{_INDENT}  {line}" for line in wrap(sanitized(keeper.note), width - 2))

@@ -15,7 +15,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.meaning import wait_for_model
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, clip, columns
@@ -72,7 +72,7 @@ def list_settings(app: App) -> None:
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
     reply, _ = _ask(app, SETTING, "get", key)
-    app.say(harmless(app.result(Setting, reply).value))
+    app.say(sanitized(app.result(Setting, reply).value))
 
 
 @config.command(
@@ -143,7 +143,7 @@ def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonO
 
 def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     setting = app.result(Setting, reply)
-    app.say(f"{harmless(setting.key)} = {harmless(setting.value)}")
+    app.say(f"{sanitized(setting.key)} = {sanitized(setting.value)}")
     for alert in setting.alerts:
         app.note(f"pkn: {alert.text}; {alert.next}")
     if setting.key == "meaning" and running:

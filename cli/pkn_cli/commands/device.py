@@ -15,7 +15,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
@@ -81,7 +81,7 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
 def list_devices(app: App) -> None:
     """List your machines."""
     found = app.answer(DEVICES).devices
-    rows = [[one.id[:8], harmless(one.name), _state(one), ago(one.added)] for one in found]
+    rows = [[one.id[:8], sanitized(one.name), _state(one), ago(one.added)] for one in found]
     print_table(["id", "name", "state", "added"], rows, flexible=1, spare=(3,))
 
 
@@ -108,7 +108,7 @@ def rename(app: App, ref: str, name: str) -> None:
     DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
     """
     one = app.answer(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
-    app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
+    app.say(f"{one.id[:8]} is now called {sanitized(one.name)}")
 
 
 @device.command(
@@ -129,7 +129,7 @@ def duplicates(app: App, retract: bool) -> None:
         app.note("no file of this machine is two items")
         return
     rows = [
-        [item_ref(one.item), harmless(one.path), f"stays: {one.kept}" if one.kept else fate] for one in found
+        [item_ref(one.item), sanitized(one.path), f"stays: {one.kept}" if one.kept else fate] for one in found
     ]
     print_table(["item", "file", "copy"], rows, flexible=1, spare=(0,))
     if not retract and not all(one.kept for one in found):
@@ -174,8 +174,8 @@ def remove(
         ref, request = planned.id, replace(request, as_of=planned.as_of)
     reply = with_words(lambda words: _ask(app, ref, replace(request, words=words)))
     done = app.result(RemovedDevice, reply)
-    app.say(f"{harmless(done.name)} is removed: {_numbers(done)}")
-    app.say(f"The people you trust get new keys: {harmless(', '.join(done.trusted)) or 'nobody'}")
+    app.say(f"{sanitized(done.name)} is removed: {_numbers(done)}")
+    app.say(f"The people you trust get new keys: {sanitized(', '.join(done.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
     app.note(f"check who is in your teams: {typed('team list')}")
 
@@ -194,7 +194,7 @@ def _confirm(planned: RemovedDevice) -> None:
             status=Exit.WRONG_USAGE,
         )
     confirm(
-        f"Remove {harmless(planned.name)} for good ({_numbers(planned)})?", otherwise="nothing was removed"
+        f"Remove {sanitized(planned.name)} for good ({_numbers(planned)})?", otherwise="nothing was removed"
     )
 
 
@@ -213,7 +213,7 @@ def _print_records(app: App, fate: str, number: int, last: Sequence[SignedRecord
     app.say(f"{fate}: {count(number, 'record')}" + ("; these arrived last" if number > len(last) else ""))
     if last:
         rows = [
-            [one.kind, harmless(" ".join(one.title.split())), ago(one.time), ago(one.received)]
+            [one.kind, sanitized(" ".join(one.title.split())), ago(one.time), ago(one.received)]
             for one in last
         ]
         print_table(["kind", "title", "dated", "arrived"], rows, flexible=1)

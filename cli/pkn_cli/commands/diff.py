@@ -12,7 +12,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.changes import diff_lines, suggestion_lines
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
@@ -64,9 +64,9 @@ def diff(app: App, item: str, before: str | None, after: str | None, signed: boo
         lines.append(f"title: {title_of(changes.before.title)} → {title_of(changes.after.title)}")
     tags = [*(f"+{tag}" for tag in changes.tags_added), *(f"-{tag}" for tag in changes.tags_removed)]
     if tags:
-        lines.append(f"tags: {harmless(' '.join(tags))}")
+        lines.append(f"tags: {sanitized(' '.join(tags))}")
     if changes.moved_to is not None:
-        lines.append(f"moved to: {harmless(changes.moved_to)}")
+        lines.append(f"moved to: {sanitized(changes.moved_to)}")
     print_lines([*lines, *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")

@@ -12,7 +12,7 @@ from pkn_cli.failures import AlreadyTold, Failure, NotRunning
 from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import print_alert
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
@@ -45,7 +45,7 @@ def doctor(app: App) -> None:
     else:
         notes = [finding for finding in findings if not finding.next and (finding.hint or finding.since)]
         sound = [finding for finding in findings if finding not in notes + faults]
-        print_fields([(finding.check, harmless(finding.found)) for finding in sound])
+        print_fields([(finding.check, sanitized(finding.found)) for finding in sound])
         for note in notes:
             print_alert(app, f"{note.check} (no fault)", note.found, note.hint, note.since)
         for fault in faults:

@@ -18,7 +18,7 @@ from pkn_cli.editing import folder_of_files, source_given, with_whole_text
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
@@ -186,9 +186,9 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its team")
     if detail.editing == BY_SUGGESTION and not suggest:
         editors = "its author or an admin" if detail.in_circle else "its author"
-        problem = f"this {harmless(detail.kind)} is not yours, and only {editors} can edit it"
+        problem = f"this {sanitized(detail.kind)} is not yours, and only {editors} can edit it"
         if detail.reader:
-            problem = f"you are a reader in {harmless(detail.audience)}, so you cannot edit it"
+            problem = f"you are a reader in {sanitized(detail.audience)}, so you cannot edit it"
         suggesting = typed("edit {} --suggest", item_ref(detail.item))
         raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggesting}")
     # An admin decides on other people's items too, and may still prefer to suggest.

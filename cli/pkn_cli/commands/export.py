@@ -18,7 +18,7 @@ from pkn_cli.failures import AlreadyTold
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.paths import short_path
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.saving import save
@@ -39,7 +39,7 @@ from pkn_protocol.control.feeds import EXPORT_FEED, ExportedFeed, ExportFeedRequ
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import FileNote, Work
 
-_MOST_SAID = 10
+_MAX_LISTED_FILES = 10
 
 
 def _selection(function: Callable[..., None]) -> Callable[..., None]:
@@ -157,7 +157,7 @@ def export_bundle(
         app.print_json(reply)
     else:
         app.say(
-            f"{harmless(path)}  {size(summary.size)}, {count(summary.items, 'item')}, "
+            f"{sanitized(path)}  {size(summary.size)}, {count(summary.items, 'item')}, "
             f"{count(summary.records, 'record')}"
         )
         if to is None:
@@ -194,8 +194,10 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
     request = ExportFeedRequest(path, choice_of(**chosen), base)
     reply = run_work(app, EXPORT_FEED, request, "exporting")
     done = app.result(ExportedFeed, reply)
-    media = f", and {count(done.media, 'file')} in {harmless(short_path(done.folder))}" if done.folder else ""
-    app.say(f"{count(done.entries, 'entry', 'entries')} in {harmless(file)}{media}")
+    media = (
+        f", and {count(done.media, 'file')} in {sanitized(short_path(done.folder))}" if done.folder else ""
+    )
+    app.say(f"{count(done.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
     _tell_of_earlier(app, done.earlier)
     for title in done.missing:
         app.note(f"the content of '{title}' is missing: no connected machine has it")
@@ -233,7 +235,7 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
         app.print_json(to_json(replace(made, name=file, content="")))
         return
     text = "" if made.text is None else f" on {made.text.words}"
-    app.say(f"{harmless(file)}  {sign_offs.tally(made.signatures, made.approvals)}{text}")
+    app.say(f"{sanitized(file)}  {sign_offs.tally(made.signatures, made.approvals)}{text}")
     for note in (*(f"pkn: {one}" for one in made.warnings), made.reveals, sign_offs.CLAIMED_TIMES):
         app.note(note)
 
@@ -264,7 +266,7 @@ def _export_folder(
     else:
         removed = f", {summary.removed} removed" if summary.removed else ""
         app.say(
-            f"{count(summary.items, 'item')} in {harmless(folder)}: {summary.written} written, "
+            f"{count(summary.items, 'item')} in {sanitized(folder)}: {summary.written} written, "
             f"{summary.unchanged} unchanged{removed}"
         )
     _name(app, summary.last_copies)
@@ -290,10 +292,10 @@ def _tell_of_earlier(app: App, path: str | None) -> None:
 
 
 def _name(app: App, files: Sequence[FileNote]) -> None:
-    for one in files[:_MOST_SAID]:
+    for one in files[:_MAX_LISTED_FILES]:
         app.note(f"pkn: {one.path}: {one.note}")
-    if len(files) > _MOST_SAID:
-        app.note(f"pkn: and {len(files) - _MOST_SAID} more like this")
+    if len(files) > _MAX_LISTED_FILES:
+        app.note(f"pkn: and {len(files) - _MAX_LISTED_FILES} more like this")
 
 
 for _subcommand in (export_markdown, export_site, export_bundle, export_feed, export_signatures):

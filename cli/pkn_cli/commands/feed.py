@@ -18,7 +18,7 @@ from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import age_of, title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
@@ -54,7 +54,7 @@ from pkn_protocol.control.feeds import (
 _LIST_ENDINGS = (".opml", ".xml")
 _TIME = re.compile(r"([0-9]{1,5})(m|h|d)")
 _UNITS = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
-_MOST_SAID = 10
+_MAX_LISTED_PROBLEMS = 10
 
 
 class _Time(click.ParamType[int]):
@@ -117,12 +117,14 @@ def print_added(app: App, added: AddedFeeds, *, is_list: bool) -> None:
         app.say(f"{count(len(added.added), 'feed')} added{known}; the entries arrive within minutes")
     else:
         for one in added.added:
-            app.say(f"{harmless(one.title)} is feed {one.number}; {count(added.entries, 'entry', 'entries')}")
+            app.say(
+                f"{sanitized(one.title)} is feed {one.number}; {count(added.entries, 'entry', 'entries')}"
+            )
         for one in added.known:
-            app.say(f"{harmless(one.title)} is feed {one.number} already")
+            app.say(f"{sanitized(one.title)} is feed {one.number} already")
     if added.older:
         app.note(f"pkn takes only the newest, and left out {count(added.older, 'entry', 'entries')}")
-    for address in added.refused[:_MOST_SAID]:
+    for address in added.refused[:_MAX_LISTED_PROBLEMS]:
         app.note(f"{address} is not a web address, so it was left out")
 
 
@@ -240,9 +242,9 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
     else:
         changed = f", {done.changed} changed" if done.changed else ""
         app.say(f"{count(done.feeds, 'feed')}: {count(done.new, 'new entry', 'new entries')}{changed}")
-        for one in done.waiting[:_MOST_SAID]:
+        for one in done.waiting[:_MAX_LISTED_PROBLEMS]:
             app.note(f"{one.title} was left alone: {one.problem}")
-        for one in done.failed[:_MOST_SAID]:
+        for one in done.failed[:_MAX_LISTED_PROBLEMS]:
             app.note(f"{one.title}: {one.problem}")
     if done.failed:
         raise AlreadyTold(f"{count(len(done.failed), 'feed')} failed", typed("feed list"))
@@ -263,7 +265,7 @@ def remove(app: App, feed: str, entries: bool) -> None:
     """
     gone = app.answer(REMOVE_FEED.of(feed), FeedRemoval(entries))
     with_them = f", with {count(gone.retracted, 'entry', 'entries')}" if gone.retracted else ""
-    app.say(f"{harmless(gone.feed.title)} is removed{with_them}; it was at {harmless(gone.feed.url)}")
+    app.say(f"{sanitized(gone.feed.title)} is removed{with_them}; it was at {sanitized(gone.feed.url)}")
 
 
 @feed.command(
@@ -282,7 +284,7 @@ def export(app: App, file: str | None) -> None:
         click.echo(opml, nl=False)
         return
     save(file, [opml.encode()])
-    app.say(harmless(str(Path(file))))
+    app.say(sanitized(str(Path(file))))
 
 
 @feed.command(
@@ -353,6 +355,6 @@ def get(app: App, item: str, number: int, transcript: bool) -> None:
     done = app.result(Download, reply)
     app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
     for warning in done.warnings:
-        app.note(harmless(warning))
+        app.note(sanitized(warning))
     act, command = ("read", "show") if transcript else ("play", "open")
     app.note(f"to {act} it: {typed('{} {}', command, item_ref(done.item))}")

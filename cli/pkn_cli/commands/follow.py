@@ -28,7 +28,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, span
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.work import run_work
@@ -38,7 +38,7 @@ from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
     FOLDERS,
     FOLLOW,
-    MOST_REST_S,
+    MAX_REST_S,
     SHARE_KEPT,
     FollowedFolder,
     FollowRequest,
@@ -62,7 +62,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 @options.audience("Who may read the files; front matter can narrow it.")
 @click.option(
     "--rest",
-    type=click.FloatRange(0, MOST_REST_S),
+    type=click.FloatRange(0, MAX_REST_S),
     metavar="SECONDS",
     help=f"Publish a file after this time without a change (default {DEFAULT_REST_S:.0f}).",
 )
@@ -203,7 +203,7 @@ def _share_kept(app: App, path: str, *, yes: bool) -> None:
 def _say_step(app: App, folder: FollowedFolder) -> None:
     if folder.kept_back:
         step = typed("follow {} --share-kept", folder.path)
-        app.note(harmless(f"pkn: to share all that waits for your yes: {step}"))
+        app.note(sanitized(f"pkn: to share all that waits for your yes: {step}"))
 
 
 def _followed(app: App, path: str) -> FollowedFolder | None:
@@ -235,8 +235,8 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
         return
     print_fields(
         [
-            ("folder", harmless(folder.path)),
-            ("state", harmless(_state(folder))),
+            ("folder", sanitized(folder.path)),
+            ("state", sanitized(_state(folder))),
             ("new files", f"to {_readers(folder.audience)}, after {span(folder.rest_s)} of rest"),
             ("kind", "pages, which their readers can edit" if folder.pages else ""),
             ("published", count(folder.files, "file")),
@@ -251,7 +251,7 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
 def _readers(audience: str) -> str:
     """Name the people of an audience."""
     return {"private": "you alone", "trusted": "the people you trust", "public": "everybody"}.get(
-        audience, harmless(audience)
+        audience, sanitized(audience)
     )
 
 

@@ -18,7 +18,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.output.terminal import can_ask, is_terminal
@@ -87,7 +87,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
         if app.json:
             app.print_json({"path": output, "size": content.size, "media_type": content.media_type})
         else:
-            app.say(f"{harmless(output)}  {size(content.size)}")
+            app.say(f"{sanitized(output)}  {size(content.size)}")
     _tell_of_versions(app, item)
 
 
@@ -112,7 +112,7 @@ def _spare(item: str, output: str) -> None:
     if not os.path.isfile(output):  # noqa: PTH113
         return
     if can_ask():
-        confirm(f"Overwrite {harmless(output)}?", otherwise=f"{output} was not changed")
+        confirm(f"Overwrite {sanitized(output)}?", otherwise=f"{output} was not changed")
         return
     again = typed("get {} -o {} --force", short_ref(item), output)
     raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {again}")
@@ -127,5 +127,5 @@ def _to_terminal(item: str, content: Content) -> None:
         )
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     for piece in content.pieces():
-        click.echo(harmless(decoder.decode(piece), lines=True, prose=True), nl=False)
-    click.echo(harmless(decoder.decode(b"", final=True), lines=True, prose=True))
+        click.echo(sanitized(decoder.decode(piece), lines=True, prose=True), nl=False)
+    click.echo(sanitized(decoder.decode(b"", final=True), lines=True, prose=True))

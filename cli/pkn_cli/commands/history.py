@@ -11,14 +11,14 @@ from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
 from pkn_cli.output.sign_offs import print_record
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, columns
-from pkn_protocol.control.items import HISTORY, ITEM, MOST_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
+from pkn_protocol.control.items import HISTORY, ITEM, MAX_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
 from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
 from pkn_protocol.control.sign_offs import RECORD, RequestChoice
@@ -38,7 +38,7 @@ _HIDDEN = {
 )
 @click.argument("item")
 @click.option(
-    "--page", type=click.IntRange(0, MOST_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
+    "--page", type=click.IntRange(0, MAX_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
 )
 @click.option("--signed", is_flag=True, hidden=True)
 @click.option("--request", hidden=True)
@@ -108,7 +108,7 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
             app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
         if shown.conversation is not None:
             for warning in app.client.call(PLAN_DROP.of(item)).warnings:
-                app.note(harmless(warning))
+                app.note(sanitized(warning))
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
         dropped = app.result(DROP_HISTORY.reply, with_deliveries(app, app.client.json(DROP_HISTORY.of(item))))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.status import IDENTITY
 
@@ -14,10 +14,10 @@ def show_identity(app: App) -> None:
     identity = app.answer(IDENTITY)
     print_fields(
         [
-            ("name", harmless(identity.name)),
-            ("id", harmless(identity.id)),
-            ("device", harmless(identity.device)),
-            ("fingerprint", harmless(identity.fingerprint)),
+            ("name", sanitized(identity.name)),
+            ("id", sanitized(identity.id)),
+            ("device", sanitized(identity.device)),
+            ("fingerprint", sanitized(identity.fingerprint)),
         ]
     )
 

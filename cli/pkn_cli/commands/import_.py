@@ -22,7 +22,7 @@ from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.deliveries import note_deletions, note_undelivered
 from pkn_cli.output.failed_files import failed_rows
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.paths import short_path
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
@@ -43,8 +43,8 @@ from pkn_protocol.control.work import (
 )
 
 # Most lines about single files; --json has all of them.
-_MOST_SAID = 10
-_MOST_CAUTIONS = 100
+_MAX_FILE_LINES = 10
+_MAX_CAUTION_LINES = 100
 """The user has to check each of these files."""
 _PLAN_COLUMNS = 100
 
@@ -214,10 +214,10 @@ def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
     """Name the files that were kept back, and ask whether they go out."""
-    for file in kept_back[:_MOST_CAUTIONS]:
-        click.echo(harmless(f"{short_path(file.path)}: {file.note}"), err=True)
-    if len(kept_back) > _MOST_CAUTIONS:
-        click.echo(f"and {len(kept_back) - _MOST_CAUTIONS} more; --json lists them all", err=True)
+    for file in kept_back[:_MAX_CAUTION_LINES]:
+        click.echo(sanitized(f"{short_path(file.path)}: {file.note}"), err=True)
+    if len(kept_back) > _MAX_CAUTION_LINES:
+        click.echo(f"and {len(kept_back) - _MAX_CAUTION_LINES} more; --json lists them all", err=True)
     return click.confirm("Share what was kept back?", err=True)
 
 
@@ -250,7 +250,7 @@ def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
         reply = run_import(app, replace(some, also=also, dry_run=True, widen=True), "counting")
         return read(ImportSummary, reply).ignored
 
-    return replace(some, also=choose(ignored, lambda path: harmless(short_path(path))))
+    return replace(some, also=choose(ignored, lambda path: sanitized(short_path(path))))
 
 
 def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
@@ -263,7 +263,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: 
         click.echo(line, err=True)
     _say_place(app, planned)
     _say_moves(app, planned)
-    _few(app, [*folder_lines(planned), *continued_lines(planned)], _MOST_CAUTIONS)
+    _few(app, [*folder_lines(planned), *continued_lines(planned)], _MAX_CAUTION_LINES)
     if pages:
         app.note("the texts become pages, which their readers can edit")
     elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
@@ -296,7 +296,7 @@ def ask(planned: ImportSummary, question: str = "Import?") -> None:
 
 
 def _to_whom(summary: ImportSummary) -> str:
-    return ", ".join(f"{number} to {harmless(name)}" for name, number in sorted(summary.by_audience.items()))
+    return ", ".join(f"{number} to {sanitized(name)}" for name, number in sorted(summary.by_audience.items()))
 
 
 def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
@@ -383,7 +383,7 @@ def finish(
                 _note(app, line)
             say_left_out(app, summary.ignored)
             _say_place(app, summary)
-            _few(app, [*folder_lines(summary), *continued_lines(summary)], _MOST_CAUTIONS)
+            _few(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_CAUTION_LINES)
         say_more(app, summary, asking=asking)
         _say_account(app, summary, pages=pages)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
@@ -406,12 +406,12 @@ def _is_empty(summary: ImportSummary) -> bool:
 def _say_bundles(app: App, summary: ImportSummary) -> None:
     """Print a line for each bundle, and on stderr what is not stored of it."""
     for one in summary.bundles:
-        name = harmless(short_path(one.path))
+        name = sanitized(short_path(one.path))
         if summary.dry_run:
             app.say(f"{name}: a bundle of records")
             continue
         new = f"{count(one.records, 'new record')}, {count(one.contents, 'content')}, {one.known} known"
-        app.say(f"{name}, packed by {harmless(one.packer)}: {new}")
+        app.say(f"{name}, packed by {sanitized(one.packer)}: {new}")
         _few(app, [f"{number} refused: {reason}" for reason, number in one.refused.items()])
         if one.left_out:
             _note(app, f"{count(one.left_out, 'content')} left out: max_disk allows no more by other people")
@@ -482,7 +482,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         _say_moves(app, summary)
     left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
     # The daemon tells only once of files that are left out now.
-    most = len(left) if any(item.now == "nobody" for item in left) else _MOST_SAID
+    most = len(left) if any(item.now == "nobody" for item in left) else _MAX_FILE_LINES
     _few(
         app,
         [
@@ -511,7 +511,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     )
 
 
-def _few(app: App, lines: list[str], most: int = _MOST_SAID) -> None:
+def _few(app: App, lines: list[str], most: int = _MAX_FILE_LINES) -> None:
     for line in lines[:most]:
         _note(app, f"{line}")
     if len(lines) > most:

@@ -15,7 +15,7 @@ from pkn_cli.invitation_file import write_invitation_file
 from pkn_cli.leads import note_leads
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, ago, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
@@ -129,7 +129,7 @@ def _hand_out(app: App, reply: JsonObject, *, message: bool, file: Path | None) 
     app.result(Invitation, {**reply, "message": written.text, "file": saved})
     print_invitation(app, made, message=written.text if message else None)
     if saved:
-        app.note(f"saved as {harmless(saved)}, which opens by double-click")
+        app.note(f"saved as {sanitized(saved)}, which opens by double-click")
 
 
 @invite.command(
@@ -152,7 +152,7 @@ def list_invitations(app: App) -> None:
 
 def _name(one: Invitation) -> str:
     if one.circle is not None:
-        return f"{'readers of ' if one.reader else ''}the {team_word()} {harmless(one.circle)}"
+        return f"{'readers of ' if one.reader else ''}the {team_word()} {sanitized(one.circle)}"
     return "a device of yours" if one.kind == "device" else person_name(one.petname, one.name)
 
 
@@ -202,7 +202,7 @@ def remove(app: App, number: int) -> None:
     gone = app.answer(REMOVE_INVITATION.of(number))
     app.say(f"invitation {gone.number} is removed")
     if gone.circle is not None:
-        app.note(f"people who joined by it stay in {harmless(gone.circle)}")
+        app.note(f"people who joined by it stay in {sanitized(gone.circle)}")
     if gone.state is InvitationState.USED and gone.person:
-        name = harmless(gone.petname or gone.name or "")
+        name = sanitized(gone.petname or gone.name or "")
         app.note(f"you still trust {name or 'the person who used it'}; {typed('untrust')} changes that")

@@ -20,7 +20,7 @@ from pkn_cli.leads import note_leads
 from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
 from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.amounts import age, count, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.joins import note_searches
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
@@ -34,7 +34,7 @@ from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
-from pkn_protocol.invitations.message import MOST_FILE_BYTES, SUFFIX, decode_file
+from pkn_protocol.invitations.message import MAX_FILE_BYTES, SUFFIX, decode_file
 from pkn_protocol.invitations.text import is_personal
 
 
@@ -97,7 +97,7 @@ def join(
 
 def _text_of(given: str) -> str:
     if given == "-":
-        return decode_file(sys.stdin.buffer.read(MOST_FILE_BYTES))
+        return decode_file(sys.stdin.buffer.read(MAX_FILE_BYTES))
     # A pasted mail may end in the name of its attachment.
     is_file_name = given.lower().endswith(SUFFIX) and "\n" not in given
     if is_file_name or is_descriptor(given) or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
@@ -148,7 +148,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
 
 
 def _welcome(app: App, circle: Circle) -> None:
-    name = harmless(circle.name)
+    name = sanitized(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {typed('list --team {}', circle.name)}")
@@ -165,7 +165,7 @@ def _welcome(app: App, circle: Circle) -> None:
 
 
 def _print_problems(found: Joining) -> None:
-    print_fields([(harmless(way.address) or "problem", harmless(way.problem)) for way in found.problems])
+    print_fields([(sanitized(way.address) or "problem", sanitized(way.problem)) for way in found.problems])
 
 
 def _list(app: App) -> None:

@@ -15,7 +15,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import id_of, print_items, title_of
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.tables import print_table, team_word
@@ -132,7 +132,7 @@ def show_trash(app: App, team: str | None, limit: int) -> None:
         [
             item_ref(one.item),
             title_of(one.title),
-            harmless(one.audience),
+            sanitized(one.audience),
             moment(one.trashed or 0),
             "" if one.trashed_by is None else name_of(one.trashed_by, own=one.trashed_by.own),
         ]

@@ -11,10 +11,10 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.status import LOG, LogFilter
 
-_MOST_LINES = 1000
+_MAX_LINES = 1000
 
 
 @command(
@@ -26,7 +26,7 @@ _MOST_LINES = 1000
 @click.option(
     "-n",
     "--lines",
-    type=click.IntRange(0, _MOST_LINES),
+    type=click.IntRange(0, _MAX_LINES),
     default=100,
     metavar="N",
     help="Show the newest N events (default 100).",
@@ -41,7 +41,7 @@ def log(app: App, follow: bool, lines: int, ready: bool) -> None:
         raise click.UsageError("--ready needs --follow")
     try:
         for entry in app.client.lines(LOG, LogFilter(lines, follow), ready=app.say_ready if ready else None):
-            click.echo(json.dumps(entry) if app.json else harmless(str(entry.get("line", ""))))
+            click.echo(json.dumps(entry) if app.json else sanitized(str(entry.get("line", ""))))
             if follow:
                 sys.stdout.flush()
     except NotRunning as failure:

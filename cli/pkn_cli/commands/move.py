@@ -14,7 +14,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.readers import change_readers
@@ -119,15 +119,15 @@ def _place(app: App, what: str, wanted: MoveRequest) -> None:
     else:
         app.say(_outcome(wanted, done))
         for note in done.notes:
-            app.note(harmless(note))
+            app.note(sanitized(note))
         for one in done.left:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {harmless(one.reason)}")
+            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {sanitized(one.reason)}")
     if done.left:
         raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")
 
 
 def _outcome(wanted: MoveRequest, done: MoveSummary) -> str:
-    where = harmless(done.to[1:]) or "the top"
+    where = sanitized(done.to[1:]) or "the top"
     if wanted.to is not None or done.moved:
         return f"{count(done.moved, 'item')} moved to {where}"
     if wanted.title is None:

@@ -17,7 +17,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import id_of
 from pkn_cli.output.news import print_news
 from pkn_cli.output.references import claimed_name, key_ref
@@ -27,7 +27,7 @@ from pkn_protocol.control.news import (
     DEFAULT_LINES,
     FOLLOW_NEWS,
     MARK_SEEN,
-    MOST_LINES,
+    MAX_LINES,
     NEWS,
     MemberChange,
     News,
@@ -49,7 +49,7 @@ from pkn_protocol.control.news import (
 )
 @click.option(
     "--limit",
-    type=click.IntRange(1, MOST_LINES),
+    type=click.IntRange(1, MAX_LINES),
     default=DEFAULT_LINES,
     metavar="N",
     help=f"Show at most N lines (default {DEFAULT_LINES}); the rest stays for next time.",
@@ -135,7 +135,7 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
 def _print(app: App, found: News, *, following: bool) -> None:
     print_to_read(app, found.to_read)
     for friend in found.joined:
-        name = harmless(friend.name) or key_ref(friend.id)
+        name = sanitized(friend.name) or key_ref(friend.id)
         event = (
             f"{name} let you in by their invitation"
             if friend.inviter
@@ -144,10 +144,10 @@ def _print(app: App, found: News, *, following: bool) -> None:
         app.advise(f"{event}; you trust each other now")
     _print_members(app, found.members)
     for new in found.roles:
-        app.advise(harmless(f"{new.admin} changed your role in {new.circle} to {new.role}"))
+        app.advise(sanitized(f"{new.admin} changed your role in {new.circle} to {new.role}"))
     for late in found.refused:
         app.advise(
-            harmless(
+            sanitized(
                 f"{late.remover} tried to remove {', '.join(late.people)} from {late.circle};"
                 f" this machine refused that, because {late.remover} had been removed or demoted"
             )
@@ -163,11 +163,11 @@ def _print(app: App, found: News, *, following: bool) -> None:
 def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
     newcomers: dict[str, list[str]] = {}
     for one in changes:
-        name, circle = claimed_name(one.name) if one.claimed else harmless(one.name), harmless(one.circle)
+        name, circle = claimed_name(one.name) if one.claimed else sanitized(one.name), sanitized(one.circle)
         if one.present:
             newcomers.setdefault(circle, []).append("you" if one.own else name)
             continue
-        cause = harmless(replace(one, name=name).cause)
+        cause = sanitized(replace(one, name=name).cause)
         if one.own or one.added_by or not (cause or one.asked):
             out = "you are" if one.own else f"{name} is"
             app.advise(f"{out} no longer in {circle}" + (f": {cause}" if cause else ""))

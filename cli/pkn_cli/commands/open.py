@@ -16,7 +16,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.saving import mark_download, safe_name, save
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
@@ -97,7 +97,7 @@ def open_item(app: App, item: str) -> None:
     if app.json:
         app.print_json({"path": str(path), "size": detail.size, "media_type": detail.media_type})
     else:
-        app.say(f"{harmless(str(path))}  {size(detail.size)}")
+        app.say(f"{sanitized(str(path))}  {size(detail.size)}")
 
 
 def _name(item: str, detail: ItemDetail) -> str:

@@ -9,7 +9,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, fetched, moment, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.people import advice_on_strangers, standing
 from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
@@ -64,13 +64,13 @@ def _print_all(app: App, known: Peers) -> None:
         # An alert has the cause, and other advice would mislead.
         print_fields(
             [
-                ("listens on", harmless(", ".join(known.listen)) or "no address"),
+                ("listens on", sanitized(", ".join(known.listen)) or "no address"),
                 (
                     "announcement",
                     "" if known.alerts else announced.format(command=typed("config set mdns true")),
                 ),
                 *reach_fields(None if known.alerts or known.unreached else known.reach),
-                ("try", "" if known.alerts or known.unreached else harmless(hint)),
+                ("try", "" if known.alerts or known.unreached else sanitized(hint)),
             ]
         )
         return
@@ -94,7 +94,7 @@ def _print_all(app: App, known: Peers) -> None:
     )
     if known.reach is not None and not (known.alerts or known.unreached):
         advice = f"; {known.reach.advice}" if known.reach.advice else ""
-        app.advise(harmless(f"From the internet: {known.reach.summary}{advice}"))
+        app.advise(sanitized(f"From the internet: {known.reach.summary}{advice}"))
 
 
 def _print_obstacles(app: App, known: Peers) -> None:
@@ -115,29 +115,29 @@ def _outcome(entry: PeerAddress) -> str:
     parts = [f"connected {ago(entry.worked)}"] if entry.worked else []
     if entry.failing:
         parts += [f"failed {ago(entry.failed or 0)}: {entry.error}", entry.hint]
-    return harmless(f"{entry.address} ({entry.origin}) {'; '.join(filter(None, parts)) or 'not tried'}")
+    return sanitized(f"{entry.address} ({entry.origin}) {'; '.join(filter(None, parts)) or 'not tried'}")
 
 
 def print_peer(peer: Peer) -> None:
     """Print all details of one peer."""
     print_fields(
         [
-            ("device", harmless(peer.device)),
+            ("device", sanitized(peer.device)),
             ("name", person_name(peer.petname, peer.name)),
-            ("person", harmless(peer.author or "not known yet")),
+            ("person", sanitized(peer.author or "not known yet")),
             ("trust", standing(peer)),
             ("state", _state(peer)),
             ("last seen", "" if peer.last_seen is None else moment(peer.last_seen)),
             ("round trip", _rtt(peer)),
-            ("addresses", "" if peer.address_book else harmless(", ".join(peer.addresses))),
+            ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
             *(("address", _outcome(entry)) for entry in peer.address_book),
             ("found", peer.found.value),
-            ("version", harmless(peer.version or "")),
+            ("version", sanitized(peer.version or "")),
             ("items here", str(peer.items)),
             ("fetching", fetched(peer.fetching)),
             ("received", size(peer.bytes_in)),
             ("sent", size(peer.bytes_out)),
-            ("problem", harmless(peer.problem or "")),
+            ("problem", sanitized(peer.problem or "")),
         ]
     )
 

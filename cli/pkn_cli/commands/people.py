@@ -7,7 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.people import print_person, seen, standing
 from pkn_cli.output.references import person_name, person_ref
 from pkn_cli.output.tables import print_table
@@ -59,7 +59,7 @@ def _print_all(app: App, known: People) -> None:
 def _called(person: Person) -> str:
     if person.trust is not Trust.SELF:
         return person_name(person.petname, person.name)
-    return f"{harmless(person.name or '')} (you)".strip()
+    return f"{sanitized(person.name or '')} (you)".strip()
 
 
 def _standing(one: Person) -> str:

@@ -33,7 +33,7 @@ from pkn_protocol.control.summaries import ITEMS, ListFilter
 _URL = re.compile(r"https?://\S+", re.IGNORECASE)
 _OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
 """Minus signs and their like, which Unicode does not count as dashes."""
-_MOST_COUNTED = 100_000
+_MAX_COUNTED_FILES = 100_000
 # Errors that everything after it would meet, too.
 _HOPELESS = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
@@ -240,6 +240,6 @@ def _count_files(folder: str) -> str:
     for _, folders, names in os.walk(folder):
         folders[:] = [name for name in folders if not name.startswith(".")]
         number += sum(not name.startswith(".") for name in names)
-        if number > _MOST_COUNTED:
-            return f"more than {_MOST_COUNTED} files"
+        if number > _MAX_COUNTED_FILES:
+            return f"more than {_MAX_COUNTED_FILES} files"
     return count(number, "file")

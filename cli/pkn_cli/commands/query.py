@@ -16,7 +16,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.hits import corrected, preview, print_hit
 from pkn_cli.output.items import id_of
 from pkn_cli.output.progress import StatusLine
@@ -26,8 +26,8 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.query import (
     DEFAULT_HITS,
     DEFAULT_TIMEOUT_MS,
-    MOST_HITS,
-    MOST_TIMEOUT_MS,
+    MAX_HITS,
+    MAX_TIMEOUT_MS,
     QUERY,
     QueryRequest,
     QueryResult,
@@ -49,7 +49,7 @@ from pkn_protocol.control.query import (
     context_settings={"ignore_unknown_options": True},
 )
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
-@options.filters(default_limit=DEFAULT_HITS, most=MOST_HITS)
+@options.filters(default_limit=DEFAULT_HITS, most=MAX_HITS)
 @options.dates()
 @options.team("Only what is in this team, or private, trusted or public.")
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
@@ -58,7 +58,7 @@ from pkn_protocol.control.query import (
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
 @click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
-@options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MOST_TIMEOUT_MS / 1000)
+@options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MAX_TIMEOUT_MS / 1000)
 def query(
     app: App,
     words: tuple[str, ...],
@@ -117,7 +117,7 @@ def query(
     if scope is Scope.HORIZON and circle is None and not result.peers_asked:
         _point_to_strangers(app)
     if result.meaning_problem:
-        app.note(harmless(result.meaning_problem))
+        app.note(sanitized(result.meaning_problem))
     elif result.meaning_may_help:
         from pkn_cli.output.meaning import offer
 
@@ -141,7 +141,7 @@ def _offer_teams(app: App, teams: tuple[str, ...]) -> None:
 
     app.note(f"Your searches can go to your colleagues too. {COLLEAGUES_SEE}")
     for team in teams:
-        is_on = click.confirm(f"Send your searches to {harmless(team)} from now on?", err=True)
+        is_on = click.confirm(f"Send your searches to {sanitized(team)} from now on?", err=True)
         app.client.call(SET_SEARCHES.of(team), SearchesRequest(is_on))
         change = typed("team searches {} {}", team, "off" if is_on else "on")
         app.note(f"to change it: {change}")
@@ -180,17 +180,17 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
             app.say()
         print_hit(rank, hit)
     asked = f"{result.peers_answered} of {result.peers_asked} peers answered"
-    gaps = harmless("; ".join(result.gaps()))
+    gaps = sanitized("; ".join(result.gaps()))
     if result.arriving and not result.hits:
         app.note("not complete: items are still arriving; ask again in a moment")
     elif not result.complete:
-        longer = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MOST_TIMEOUT_MS / 1000)
+        longer = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
         app.note(f"not complete: {gaps or asked + ' in time'}; --timeout {longer:g} waits longer")
     elif gaps:
         app.note(gaps)
     is_short = result.colleagues_missed or result.teams_off
     if (is_short and not result.hits) or ((is_short or result.asked) and is_terminal(sys.stdout)):
-        app.note(harmless("; ".join(result.reach())))
+        app.note(sanitized("; ".join(result.reach())))
     meant = _did_you_mean(result)
     if not result.hits:
         alone = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
@@ -208,7 +208,7 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> Non
 def _offer_question(app: App, result: QueryResult) -> None:
     for audience in result.askable:
         asking = typed("ask {} --to {} --onward", result.query, audience)
-        app.note(harmless(f"to ask {'your friends' if audience == 'trusted' else audience}: {asking}"))
+        app.note(sanitized(f"to ask {'your friends' if audience == 'trusted' else audience}: {asking}"))
     if result.askable:
         app.note("--onward lets them pass it on to a friend, a colleague or a team, with your name")
 
@@ -217,7 +217,7 @@ def _did_you_mean(result: QueryResult) -> str:
     return "; ".join(
         f"{corrected(one)} (--as-typed turns that off)"
         if one in result.corrected
-        else f"no item has {harmless(one.word)}, did you mean {harmless(one.instead)} "
+        else f"no item has {sanitized(one.word)}, did you mean {sanitized(one.instead)} "
         f"({count(one.documents, 'item')})?"
         for one in result.did_you_mean
     )

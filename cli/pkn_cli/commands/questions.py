@@ -11,7 +11,7 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age, count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.referrals import next_command
@@ -59,7 +59,7 @@ def list_questions(app: App, every: bool, circle: str | None, limit: int) -> Non
     for number, (group, rows) in enumerate(groupby(found.questions, key=lambda question: question.group)):
         if number:
             click.echo()
-        click.echo(bold(GROUP_TITLES.get(group, harmless(group))))
+        click.echo(bold(GROUP_TITLES.get(group, sanitized(group))))
         for question in rows:
             _print_row(question)
     if found.more:
@@ -69,13 +69,13 @@ def list_questions(app: App, every: bool, circle: str | None, limit: int) -> Non
 def _print_row(question: Question) -> None:
     reference = item_ref(question.item)
     asker = "" if question.conversation.own else f"{question.asker_in_words}, "
-    facts = harmless(f"({question.state}, {asker}{age(question.active)})")
+    facts = sanitized(f"({question.state}, {asker}{age(question.active)})")
     title = title_of(question.title)
     if room := columns():
         title = clip(title, max(room - display_width(f"{reference}    {facts}"), _MIN_TITLE))
     click.echo(f"{accent(reference)}  {title}  {dim(facts)}")
     for line in filter(None, (_hint(question), next_command(question))):
-        click.echo(dim(f"  {harmless(line)}"))
+        click.echo(dim(f"  {sanitized(line)}"))
 
 
 def _hint(question: Question) -> str:
@@ -113,7 +113,7 @@ def close(app: App, question: str) -> None:
 def reopen(app: App, question: str) -> None:
     """Open your closed question again."""
     reopened = app.answer(REOPEN.of(question))
-    _print_outcome(app, reopened, f"is {harmless(reopened.state)}")
+    _print_outcome(app, reopened, f"is {sanitized(reopened.state)}")
 
 
 @questions.command(

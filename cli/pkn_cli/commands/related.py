@@ -8,7 +8,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.items import id_of, print_items
-from pkn_protocol.control.discovering import DEFAULT_RELATED, MOST_RELATED, RELATED, RelatedFilter
+from pkn_protocol.control.discovering import DEFAULT_RELATED, MAX_RELATED, RELATED, RelatedFilter
 
 
 @command(
@@ -20,7 +20,7 @@ from pkn_protocol.control.discovering import DEFAULT_RELATED, MOST_RELATED, RELA
 @click.argument("item")
 @click.option(
     "--limit",
-    type=click.IntRange(1, MOST_RELATED),
+    type=click.IntRange(1, MAX_RELATED),
     default=DEFAULT_RELATED,
     metavar="N",
     help=f"Show at most N items (default {DEFAULT_RELATED}).",

@@ -19,7 +19,7 @@ from pkn_cli.last_start import last_options
 from pkn_cli.offline import repair_offline
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
@@ -29,7 +29,7 @@ from pkn_system import system
 
 _PATIENCE_SECONDS = 10.0
 _PAUSE_SECONDS = 0.1
-_MOST_SHOWN = 20
+_MAX_LISTED_NAMES = 20
 """Most titles and files on a terminal; --json has up to 1,000."""
 
 
@@ -115,7 +115,7 @@ def _refuses_writes(app: App) -> bool:
 
 
 def _ask(problem: str | None) -> None:
-    what = f"the database is damaged ({harmless(problem or 'as pknd says')})"
+    what = f"the database is damaged ({sanitized(problem or 'as pknd says')})"
     if not can_ask():
         raise Failure(
             "usage",
@@ -133,7 +133,7 @@ def _tell(app: App, found: JsonObject) -> None:
     if not found["repaired"]:
         app.say("The database is sound; nothing was changed")
         return
-    app.say(f"The database was damaged ({harmless(found['problem'])}) and is repaired")
+    app.say(f"The database was damaged ({sanitized(found['problem'])}) and is repaired")
     if found["saved"] is None:
         return
     app.say(f"{count(found['items'], 'item')} recovered: {_sources(found)}")
@@ -149,7 +149,7 @@ def _tell(app: App, found: JsonObject) -> None:
         app.say(f"Your list of trusted people is from {as_of}; to check it: {typed('people')}")
     elif found["set_up_as_of_backup"]:
         app.say(f"Your list of trusted people may be out of date; to check it: {typed('people')}")
-    app.say(f"The damaged files are in {harmless(found['saved'])}")
+    app.say(f"The damaged files are in {sanitized(found['saved'])}")
     app.say("They still contain retracted texts: delete them when nothing is missing any more")
 
 
@@ -164,7 +164,7 @@ def _list(about: str, names: Sequence[str]) -> None:
     if not names:
         return
     click.echo(f"{about}:")
-    for name in names[:_MOST_SHOWN]:
-        click.echo(f"  {harmless(name)}")
-    if len(names) > _MOST_SHOWN:
-        click.echo(f"  and {len(names) - _MOST_SHOWN} more: --json lists them")
+    for name in names[:_MAX_LISTED_NAMES]:
+        click.echo(f"  {sanitized(name)}")
+    if len(names) > _MAX_LISTED_NAMES:
+        click.echo(f"  and {len(names) - _MAX_LISTED_NAMES} more: --json lists them")

@@ -7,7 +7,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.last_start import last_options, running_options
 from pkn_cli.offline import settings_offline
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.service.calls import call
 from pkn_cli.service.manager import system_unit_of
 from pkn_cli.service.ownership import take_over_command
@@ -39,7 +39,7 @@ def restart(app: App) -> None:
             app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")
     status = app.result(Status, {**reply, "stopped": stopped, "started": started})
     where = ", ".join(status.listen) or "no address"
-    app.say(harmless(f"pknd {status.version} has {'re' * stopped}started, and listens on {where}"))
+    app.say(sanitized(f"pknd {status.version} has {'re' * stopped}started, and listens on {where}"))
 
 
 def _is_active(unit: str) -> bool:

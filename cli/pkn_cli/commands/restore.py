@@ -17,7 +17,7 @@ from pkn_cli.descriptors import readable_by_daemon
 from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.saving_home import run_backup
@@ -64,7 +64,7 @@ def restore(app: App, file: str, yes: bool) -> None:
                 )
                 replace = True
             elif failure.code == "wrong-words" and can_ask():
-                click.echo(harmless(f"{failure.message}; {failure.hint}"), err=True)
+                click.echo(sanitized(f"{failure.message}; {failure.hint}"), err=True)
                 secret = _asked_secret("")
             elif failure.code == "home-in-use":
                 hint = f"stop your daemon first with {typed('down')}, or let the repair end"
@@ -77,7 +77,7 @@ def restore(app: App, file: str, yes: bool) -> None:
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(int(done["made"]) / 1000))
     app.say(f"{count(int(done['items']), 'item')} of yours restored, as of {made}")
     if done["aside"]:
-        app.say(f"The earlier data is in {harmless(str(done['aside']))}")
+        app.say(f"The earlier data is in {sanitized(str(done['aside']))}")
     for folder in done["dropped"]:
         app.advise(f"{folder} was on another system, so pkn no longer follows it or puts backups there")
     if done["newer"]:
@@ -104,6 +104,6 @@ def _asked_secret(why: str) -> str:
             raise Failure("secret-needed", why, "give them on standard input")
         return given
     if why:
-        click.echo(harmless(why), err=True)
+        click.echo(sanitized(why), err=True)
     secret: str = click.prompt("Words or passphrase", hide_input=True, err=True)
     return secret

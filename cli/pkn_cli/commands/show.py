@@ -15,7 +15,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.detail import detail_lines, reference_of
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
@@ -25,7 +25,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import (
     FETCH,
     ITEM,
-    MOST_PAGES,
+    MAX_PAGES,
     PAGE_LENGTH,
     ItemDetail,
     ShowOptions,
@@ -54,7 +54,7 @@ _NO_CIRCLES = ("public", "trusted", "private")
 @click.option("--all", "every", is_flag=True, help="Show folded comments, and all fields of the item.")
 @click.option(
     "--page",
-    type=click.IntRange(0, MOST_PAGES),
+    type=click.IntRange(0, MAX_PAGES),
     metavar="N",
     help="Show the Nth 50 comments and links to it, counted from the newest.",
 )
@@ -133,7 +133,7 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         app.note(f"pkn: {detail.lost_original}; {advice} looks for a copy")
     elif _is_missing(detail):
         reason = (
-            f": {harmless(detail.content_problem)}"
+            f": {sanitized(detail.content_problem)}"
             if detail.content_problem
             else ", and no online peer has it"
         )

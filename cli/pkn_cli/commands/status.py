@@ -14,7 +14,7 @@ from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import is_due, note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.deliveries import note_undelivered
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
@@ -50,15 +50,15 @@ def status(app: App, review: bool, yes: bool) -> None:
     about = app.answer(STATUS)
     print_fields(
         [
-            ("you", harmless(about.name) or _without_name(about)),
-            ("fingerprint", harmless(about.fingerprint)),
+            ("you", sanitized(about.name) or _without_name(about)),
+            ("fingerprint", sanitized(about.fingerprint)),
             ("recovered", _recovered(about.recovered)),
             ("removed", _removed() if about.removed else ""),
             ("clock", _clock(about)),
-            ("home", harmless(about.home)),
-            ("pknd", f"{harmless(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
+            ("home", sanitized(about.home)),
+            ("pknd", f"{sanitized(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
             ("starts", _starts(app)),
-            ("listens on", harmless(", ".join(about.listen))),
+            ("listens on", sanitized(", ".join(about.listen))),
             *reach_fields(about.reach),
             ("peers", f"{about.peers_online} online"),
             ("fetching", fetched(about.fetching)),
@@ -142,7 +142,7 @@ def _backup(backup: NightlyBackup | None) -> str:
         return ""
     last = "none yet" if backup.made is None else f"made {ago(backup.made)}"
     problem = f"; a new one failed: {backup.problem}" if backup.problem else ""
-    return harmless(f"{last}, in {backup.folder}{problem}")
+    return sanitized(f"{last}, in {backup.folder}{problem}")
 
 
 def _clock(about: Status) -> str:

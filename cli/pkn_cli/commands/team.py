@@ -15,7 +15,7 @@ from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.deliveries import with_deliveries
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.joins import note_searches, note_waiting_joins
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
@@ -214,8 +214,8 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
         has_readers = any(one.reader for one in (shown.owner, *shown.members))
         withheld = " A reader's withheld changes then count." if has_readers else ""
         confirm(
-            f"An admin reads all of {harmless(shown.name)}, and can remove anybody, you too.{withheld}"
-            f" Give that right to {harmless(', '.join(people))}?",
+            f"An admin reads all of {sanitized(shown.name)}, and can remove anybody, you too.{withheld}"
+            f" Give that right to {sanitized(', '.join(people))}?",
             otherwise="nothing was changed",
         )
     _changed(app, app.answer(NAME_ADMINS.of(name), CircleRequest(people)))
@@ -291,14 +291,14 @@ def mailbox(
         if is_naming or off or end or (admit and decline):
             raise click.UsageError("--admit and --decline take no PLACE and no other option")
         app.answer(DECIDE_GUEST.of(name), GuestDecision(guest, bool(admit)))
-        app.say(f"You have {'admitted' if admit else 'declined'} {harmless(guest)}")
+        app.say(f"You have {'admitted' if admit else 'declined'} {sanitized(guest)}")
     elif is_naming:
         print_mailbox(
             app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint, yes))
         )
     elif end:
         ended = stop_mailbox(app, name, for_all=True, yes=yes)
-        app.say(f"You have ended the mailbox of {harmless(ended.circle)}")
+        app.say(f"You have ended the mailbox of {sanitized(ended.circle)}")
         app.note("its files stay; delete the folder pkn-mailbox when all members have been on")
     else:
         print_mailbox(
@@ -325,7 +325,7 @@ def searches(app: App, name: str, switch: str | None) -> None:
         shown = app.answer(CIRCLE.of(name))
     else:
         shown = app.answer(SET_SEARCHES.of(name), SearchesRequest(switch == "on"))
-    app.say(f"Your searches {'go' if shown.searches else 'do not go'} to {harmless(shown.name)}")
+    app.say(f"Your searches {'go' if shown.searches else 'do not go'} to {sanitized(shown.name)}")
     app.note(COLLEAGUES_SEE if shown.searches else "its pages are still searched on this computer")
 
 
@@ -363,7 +363,7 @@ def delete(app: App, name: str, yes: bool) -> None:
     if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
         others = count(len(shown.members) - shown.owner_left, "other person", "other people")
         confirm(
-            f"This ends {harmless(shown.name)} for you and {others}, and cannot be undone. Delete it?",
+            f"This ends {sanitized(shown.name)} for you and {others}, and cannot be undone. Delete it?",
             otherwise="nothing was changed",
         )
     _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
@@ -467,7 +467,7 @@ def _offers(app: App, shown: Circle) -> None:
 
 def _changed(app: App, changed: Circle, ended: str = "") -> None:
     if ended and not (ended == "left" and changed.warnings and changed.joined):
-        app.say(f"You have {ended} {harmless(changed.name)}")
+        app.say(f"You have {ended} {sanitized(changed.name)}")
     else:
         _print(app, changed)
     for warning in changed.warnings:
@@ -477,7 +477,7 @@ def _changed(app: App, changed: Circle, ended: str = "") -> None:
 def _print(app: App, shown: Circle) -> None:
     people = count(len(shown.members) + (not shown.owner_left), "person", "people")
     held = pages_and_files(shown.pages, shown.files) or count(shown.items, "item")
-    app.say(f"{harmless(shown.name)}: {people}, {held} here")
+    app.say(f"{sanitized(shown.name)}: {people}, {held} here")
     rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
@@ -517,4 +517,4 @@ def _owner(shown: Circle) -> str:
 
 
 def _called(member: CircleMember) -> str:
-    return claimed_name(member.name) if member.claimed else harmless(member.name)
+    return claimed_name(member.name) if member.claimed else sanitized(member.name)

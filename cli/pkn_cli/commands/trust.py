@@ -13,7 +13,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.leads import note_leads
 from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
@@ -88,7 +88,7 @@ def _found(app: App, person: str, *, by_claim: bool) -> Person:
 def _ask(app: App, found: Person) -> None:
     """Show what the user needs to decide, also with --json, and ask."""
     click.echo(f"They say:     {claimed_name(found.name or '')}", err=True)
-    click.echo(f"Fingerprint:  {harmless(found.fingerprint)}", err=True)
+    click.echo(f"Fingerprint:  {sanitized(found.fingerprint)}", err=True)
     if found.trust is Trust.BLOCKED:
         click.echo("This person is blocked; trust unblocks them.", err=True)
     # An older daemon has no such route.

@@ -9,7 +9,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.folders import UNFOLLOW, UnfollowRequest
 
 
@@ -26,4 +26,4 @@ def unfollow(app: App, folder: str) -> None:
     """
     path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
     was = app.answer(UNFOLLOW, UnfollowRequest(path))
-    app.say(f"{harmless(was.path)} is no longer followed; {count(was.files, 'item')} from it stay")
+    app.say(f"{sanitized(was.path)} is no longer followed; {count(was.files, 'item')} from it stay")

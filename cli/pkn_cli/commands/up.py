@@ -13,7 +13,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import note_defaults, note_old_daemon
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.service.manager import system_unit_of
@@ -172,7 +172,7 @@ def _recover(app: App, options: list[str]) -> None:
         except Failure as failure:
             if not asks or failure.code != "wrong-words":
                 raise
-            click.echo(harmless(failure.message), err=True)
+            click.echo(sanitized(failure.message), err=True)
     _show(app, status, started=True)
     app.note("your recovery words are correct, and this device now belongs to your identity")
     tell_of_pause(app)
@@ -214,10 +214,10 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
         return
     about = read(Status, status)
     identity = app.client.call(IDENTITY)
-    you = f"You are {harmless(about.name)}" if about.name else "No name is set yet"
-    app.say(f"{you} ({harmless(identity.fingerprint)})")
+    you = f"You are {sanitized(about.name)}" if about.name else "No name is set yet"
+    app.say(f"{you} ({sanitized(identity.fingerprint)})")
     state = "listens" if started else "is already running and listens"
-    app.say(f"pknd {state} on {harmless(', '.join(about.listen)) or 'no address'}")
+    app.say(f"pknd {state} on {sanitized(', '.join(about.listen)) or 'no address'}")
     if joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
     elif not about.name and about.recovered is None:

@@ -15,7 +15,7 @@ from pkn_cli.descriptors import is_descriptor, readable_by_daemon
 from pkn_cli.failures import AlreadyTold, Failure, NotRunning, as_failures, no_file
 from pkn_cli.output.advised import shell_command
 from pkn_cli.output.amounts import count, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
@@ -136,11 +136,11 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
     for version, content in zip(found.versions, contents, strict=True):
         said = f"{title_of(version.title)}, version {item_ref(version.id)} of {moment(version.time)}"
         if not text:
-            app.say(f"{said}, in {harmless(found.circle)}; its content has the SHA-256 {version.sha256}")
+            app.say(f"{said}, in {sanitized(found.circle)}; its content has the SHA-256 {version.sha256}")
             continue
         app.note(said)
         if sys.stdout.isatty():
-            click.echo(harmless(content.decode(errors="replace"), lines=True, prose=True), nl=False)
+            click.echo(sanitized(content.decode(errors="replace"), lines=True, prose=True), nl=False)
         else:
             click.echo(content, nl=False)
     if len(found.versions) > 1:
@@ -151,14 +151,14 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
     # The name comes last, so that it cannot pose as the other columns.
     print_table(["act", "when, as claimed", "key", "name"], rows, flexible=3)
     signatures = tally(*(sum(one.mark == mark for one in found.marks) for mark in (READ, APPROVED)))
-    exporter = f"{harmless(found.exporter_name)} ({found.exporter})"
+    exporter = f"{sanitized(found.exporter_name)} ({found.exporter})"
     app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")
     app.advise(f"{CLAIMED_TIMES} {CHECK_PROVES}")
 
 
 def _signer(one: CheckedMark) -> str:
     """Show the name in a signature, which is proven, and the exporter's name for its key if that differs."""
-    signer, name = (" ".join(harmless(said).split()) for said in (one.signer, one.name))
+    signer, name = (" ".join(sanitized(said).split()) for said in (one.signer, one.name))
     return signer if name in ("", signer) else f"{signer or 'no name'} (the exporter says: {name})"
 
 

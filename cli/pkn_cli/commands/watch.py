@@ -15,7 +15,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.news import print_match
 from pkn_cli.output.references import item_ref, person_ref
@@ -25,7 +25,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import (
     BEGIN_WATCHING,
     END_WATCHING,
-    MOST_WATCHES,
+    MAX_WATCHES,
     REMOVE_WATCH,
     SAVE_WATCH,
     WATCH,
@@ -139,7 +139,7 @@ def watch_for(
         raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
-        app.say(f"{harmless(saved.name)} is saved; {typed('news')} shows its matches")
+        app.say(f"{sanitized(saved.name)} is saved; {typed('news')} shows its matches")
         app.note("it checks what arrives on this computer, and asks no other")
         return
     _print_matches(app, request, ready=ready)
@@ -158,7 +158,7 @@ def _called(one: Watched) -> str:
         return f'"{title_of(one.title)}"'
     what = "all" if one.folder == "/" else f'the folder "{one.folder[1:]}"'
     tree = one.circle or one.author_name
-    return harmless(f"{what} of {tree}" if tree else what)
+    return sanitized(f"{what} of {tree}" if tree else what)
 
 
 def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
@@ -220,7 +220,7 @@ def list_watches(app: App) -> None:
         )
     elif not found:
         app.note(
-            f"no question is saved; to save one (at most {MOST_WATCHES}): {typed('watch WORDS --save NAME')}"
+            f"no question is saved; to save one (at most {MAX_WATCHES}): {typed('watch WORDS --save NAME')}"
         )
 
 
@@ -241,7 +241,7 @@ def _options(one: Watch) -> str:
     flags = {"team": one.circle, "folder": one.folder, "from": one.dated_from, "until": one.dated_until}
     shown = [f"{name}:{value}" for name, value in filters if not is_typed(name, value)]
     shown += [f"--{name} {value}" for name, value in flags.items() if value]
-    return harmless(" ".join(shown + ["(pages and notes)"] * one.only_texts))
+    return sanitized(" ".join(shown + ["(pages and notes)"] * one.only_texts))
 
 
 def _day(time_ms: int) -> str:
@@ -272,5 +272,5 @@ def remove(
         app.say(f"no longer watching {_called(app.answer(END_WATCHING, wanted))}")
         return
     gone = app.answer(REMOVE_WATCH.of(name))
-    question = " ".join(part for part in (harmless(gone.query), _options(gone)) if part)
-    app.say(f"{harmless(gone.name)} is removed; it was: {question}")
+    question = " ".join(part for part in (sanitized(gone.query), _options(gone)) if part)
+    app.say(f"{sanitized(gone.name)} is removed; it was: {question}")

@@ -11,14 +11,14 @@ from pkn_cli.context import App
 from pkn_cli.numbers import remember_people
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.hits import corrected
 from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.people import standing
 from pkn_cli.output.references import author_name, key_ref
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_terminal
-from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MOST_EXPERTS, WHO, Expert, WhoRequest
+from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, WhoRequest
 from pkn_protocol.control.people import Trust
 
 
@@ -31,7 +31,7 @@ from pkn_protocol.control.people import Trust
 @click.argument("words", nargs=-1, required=True)
 @click.option(
     "--limit",
-    type=click.IntRange(1, MOST_EXPERTS),
+    type=click.IntRange(1, MAX_EXPERTS),
     default=DEFAULT_EXPERTS,
     metavar="N",
     help=f"Show at most N people (default {DEFAULT_EXPERTS}).",
@@ -55,7 +55,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     if not found.people or is_terminal(sys.stdout):
         app.note(f"no other computer was asked; {typed('query')} asks them")
     if found.meaning_problem:
-        app.note(harmless(found.meaning_problem))
+        app.note(sanitized(found.meaning_problem))
 
 
 def _print(app: App, one: Expert, before: str) -> None:

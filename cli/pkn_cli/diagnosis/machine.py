@@ -18,7 +18,7 @@ from pkn_client.process import daemon_process
 from pkn_system import system
 from pkn_system.home import (
     FAILURE_NAME,
-    LEAST_FREE_BYTES,
+    MIN_FREE_BYTES,
     MOVE_HOME,
     is_in_app_package,
     network_drive_warning,
@@ -53,7 +53,7 @@ def disk(home: Path) -> Finding:
     if warning := network_drive_warning(home):
         return Finding("network-drive", warning, MOVE_HOME)
     free = shutil.disk_usage(home).free
-    if free < LEAST_FREE_BYTES:
+    if free < MIN_FREE_BYTES:
         return Finding("disk", f"only {size(free)} are free in {home}", "delete something on this volume")
     return Finding("disk", f"{size(free)} are free")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.status import Status
 
 _UNAWARE_RELEASES = tuple(f"0.{minor}." for minor in range(1, 7))
@@ -22,7 +22,7 @@ def print_alert(app: App, code: str, text: str, step: str, since: int | None) ->
     app.say()
     app.advise(f"{code}: {text}" + (f" (since {moment(since)})" if since else ""))
     if step:
-        app.say(f"  → {harmless(step)}")
+        app.say(f"  → {sanitized(step)}")
 
 
 def note_old_daemon(app: App, status: Status) -> None:

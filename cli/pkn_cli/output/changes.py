@@ -8,32 +8,32 @@ from difflib import SequenceMatcher
 
 import click
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import coloured, dim
 from pkn_protocol.control.comments import SuggestedChange
 
 _WORD = re.compile(r"\w+|\s+|[^\w\s]")
-_MOST_WORDS = 4_000
+_MAX_DIFF_WORDS = 4_000
 """Most words of a change that is coloured by words. A longer one is coloured by lines."""
 
 
 def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator[str]:
     """Yield the state of a suggestion and its message; with `whole`, the change too."""
-    state = "waiting for a decision" if change.state == "open" else harmless(change.state)
+    state = "waiting for a decision" if change.state == "open" else sanitized(change.state)
     yield dim(f"{'an edit' if change.is_edit else 'a suggested change'}, {state}")
     if change.message:
-        yield harmless(change.message)
+        yield sanitized(change.message)
     if whole:
         if change.title:
-            yield f"title: {harmless(change.title)}"
+            yield f"title: {sanitized(change.title)}"
         if tags := [*(f"+{tag}" for tag in change.tags_added), *(f"-{tag}" for tag in change.tags_removed)]:
-            yield f"tags: {harmless(' '.join(tags))}"
+            yield f"tags: {sanitized(' '.join(tags))}"
         yield from diff_lines(change.diff)
 
 
 def diff_lines(diff: str) -> Iterator[str]:
     """Yield the lines to print. Without colours that is the diff itself."""
-    lines = harmless(diff, lines=True, prose=True).split("\n")[:-1]
+    lines = sanitized(diff, lines=True, prose=True).split("\n")[:-1]
     if not coloured():
         yield from lines
         return
@@ -54,7 +54,7 @@ def diff_lines(diff: str) -> Iterator[str]:
 def _changed(old: str, new: str) -> Iterator[str]:
     """Yield one change: removed words struck out in red, new words in green."""
     before, after = _WORD.findall(old), _WORD.findall(new)
-    if max(len(before), len(after)) > _MOST_WORDS:
+    if max(len(before), len(after)) > _MAX_DIFF_WORDS:
         before, after = [old], [new]
     pieces: list[str] = []
     for tag, a_from, a_to, b_from, b_to in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.terminal import clip, prose_columns
@@ -21,7 +21,7 @@ def work_lines(work: CircleWork) -> Iterator[str]:
         if total:
             yield from ("", f"{heading}:")
         for one in named:
-            name = claimed_name(one.name) if one.claimed else harmless(one.name)
+            name = claimed_name(one.name) if one.claimed else sanitized(one.name)
             yield clip(
                 f"  {item_ref(one.item)}  {one.kind} by {name}: {title_of(one.title)}", prose_columns()
             )

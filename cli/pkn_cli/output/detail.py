@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count, date, moment, size
 from pkn_cli.output.changes import suggestion_lines
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of, verdict_words
 from pkn_cli.output.references import (
     after_first_writer,
@@ -39,8 +39,8 @@ from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, u
 from pkn_protocol.control.verdicts import Verdict
 
 _INDENT = 2
-_MOST_DEPTH = 5
-_MOST_NAMED = 5
+_MAX_REPLY_DEPTH = 5
+_MAX_FIELD_ENTRIES = 5
 """People or items that a field names, unless all are asked for."""
 _MAX_NOTE_LINES = 20
 _NAME_COLUMNS = 11
@@ -60,7 +60,7 @@ def detail_lines(
     is_piped = columns() is None
     if is_piped:
         # Scripts look for the fields of the record.
-        yield from field_lines([*_record_fields(item), ("link", item_link(harmless(item.item)))], styled=dim)
+        yield from field_lines([*_record_fields(item), ("link", item_link(sanitized(item.item)))], styled=dim)
     text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
         markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
@@ -79,7 +79,7 @@ def detail_lines(
             if outcome.result == "no-words"
             else "could not be read" + " whole" * item.recognised
         )
-        yield from ("", dim(f"(this file {what}: {harmless(outcome.reason)})"))
+        yield from ("", dim(f"(this file {what}: {sanitized(outcome.reason)})"))
     if item.text_state is TextState.CUT:
         yield ""
         yield f"(cut here; to get the whole text: {typed('get {} -o FILE', reference_of(item))})"
@@ -103,7 +103,7 @@ def detail_lines(
         # In one piece, so that it can be clicked and copied.
         yield ""
         yield dim(f"in the browser, after {typed('web')}:")
-        yield dim(item_link(harmless(item.item)))
+        yield dim(item_link(sanitized(item.item)))
 
 
 def reference_of(item: ItemDetail) -> str:
@@ -118,23 +118,23 @@ def _about(item: ItemDetail) -> Iterator[str]:
     parts = [
         reference,
         after_first_writer(
-            item.begun_by, harmless(item.feed or "") or through(item.speaker, name_of(item, own=own))
+            item.begun_by, sanitized(item.feed or "") or through(item.speaker, name_of(item, own=own))
         )
         + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
         "" if own else place_of_item(item)[0],
         ago(item.time) if item.dated is None else date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
-        "" if item.kind == Kind.NOTE else harmless(item.kind),
-        f"{harmless(item.media_type or '')} {size(item.size)}"
+        "" if item.kind == Kind.NOTE else sanitized(item.kind),
+        f"{sanitized(item.media_type or '')} {size(item.size)}"
         if item.text_state is TextState.NONE and item.size
         else "",
         f"{item.width} × {item.height} pixels" if item.width and item.height else "",
         "" if item.duration_ms is None else length_of(item.duration_ms),
         "" if item.pages is None else count(item.pages, "page"),
-        harmless(item.audience),
-        "" if item.folder == "/" else harmless(item.folder[1:]) + "/",
+        sanitized(item.audience),
+        "" if item.folder == "/" else sanitized(item.folder[1:]) + "/",
         "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
-        *(f"#{harmless(tag)}" for tag in item.tags),
+        *(f"#{sanitized(tag)}" for tag in item.tags),
     ]
     first, *others = _wrapped(" · ".join(filter(None, parts)))
     yield accent(reference) + dim(first.removeprefix(reference))
@@ -146,7 +146,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
     for line in (*standing_lines(item), *state_lines(item.conversation), *steps, *origin_lines(item.origin)):
         yield from _wrapped(line)
     if item.url:
-        yield harmless(item.url)
+        yield sanitized(item.url)
     heads = ", ".join(map(item_ref, item.heads))
     if item.heads and item.id not in item.heads:
         yield from _wrapped(f"this is an earlier version; the current one is {heads}")
@@ -172,8 +172,8 @@ def _spoken_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
     """Lay out the words of a recording, each paragraph after its time and speaker."""
     for paragraph in paragraphs:
         time = f"[{clock(paragraph.seconds)}]"
-        speaker = f"{harmless(paragraph.speaker)}: " if paragraph.speaker else ""
-        first, *others = _wrapped(f"{time} {speaker}{harmless(paragraph.text, prose=True)}")
+        speaker = f"{sanitized(paragraph.speaker)}: " if paragraph.speaker else ""
+        first, *others = _wrapped(f"{time} {speaker}{sanitized(paragraph.text, prose=True)}")
         yield from ("", dim(time) + first.removeprefix(time), *others)
 
 
@@ -189,10 +189,10 @@ def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator
     yield "rated", _rating(item, every)
     tags = defaultdict[str, list[str]](list)
     for tag in item.tags_by:
-        tags[harmless(tag.tag)].append(name_of(tag, own=tag.own))
+        tags[sanitized(tag.tag)].append(name_of(tag, own=tag.own))
     yield "tagged", _some([f"#{tag} ({_some(names, every)})" for tag, names in tags.items()], every)
     shares = [
-        f"{name_of(one, own=one.own)}, {ago(one.time)}{f': {harmless(one.note)}' if one.note else ''}"
+        f"{name_of(one, own=one.own)}, {ago(one.time)}{f': {sanitized(one.note)}' if one.note else ''}"
         for one in item.shares
     ]
     yield from _rows("shared by", shares, every)
@@ -214,15 +214,15 @@ def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator
 
 def _record_fields(item: ItemDetail) -> Iterator[Field]:
     """Yield the fields of the item's record, and where its content is."""
-    content = [harmless(item.media_type or ""), size(item.size) if item.size else ""]
-    yield "item", harmless(item.id)
-    yield "author", harmless(item.author)
+    content = [sanitized(item.media_type or ""), size(item.size) if item.size else ""]
+    yield "item", sanitized(item.id)
+    yield "author", sanitized(item.author)
     yield "written", moment(item.time)
     yield "dated", "" if item.dated is None else date(item.dated)
     yield "expires", "" if item.expires is None else moment(item.expires)
     yield "content", ", ".join([*filter(None, content), _whereabouts(item)]) if item.size else ""
-    yield "language", harmless(item.lang or "")
-    yield "file", harmless(item.name or "")
+    yield "language", sanitized(item.lang or "")
+    yield "file", sanitized(item.name or "")
     yield "links to", ", ".join(map(item_ref, item.links))
     yield "earlier", ", ".join(map(item_ref, item.earlier))
     yield "moved to", item_ref(item.moved_to) if item.moved_to else ""
@@ -248,7 +248,7 @@ def _rating(item: ItemDetail, every: bool) -> str:
 
 def _some(names: Sequence[str], every: bool, *, of: int = 0) -> str:
     """Join the first names, and count the others."""
-    named = names if every else names[:_MOST_NAMED]
+    named = names if every else names[:_MAX_FIELD_ENTRIES]
     more = max(of, len(names)) - len(named)
     return ", ".join([*named, *([f"{more} more"] if more else [])])
 
@@ -258,7 +258,7 @@ def _rows(name: str, rows: Sequence[str], every: bool, *, of: int = 0) -> Iterat
     room = columns()
     shown = [row if room is None else clip(row, room - _NAME_COLUMNS) for row in rows]
     if not every:
-        shown = shown[:_MOST_NAMED]
+        shown = shown[:_MAX_FIELD_ENTRIES]
     if more := max(of, len(rows)) - len(shown):
         shown.append(f"{more} {'more' if shown else 'by strangers'}: --all")
     for number, row in enumerate(shown):
@@ -290,7 +290,7 @@ def _thread_lines(
     for depth, comment in ordered:
         if comment.id in shown:
             yield ""
-            indent = min(depth, _MOST_DEPTH) * _INDENT
+            indent = min(depth, _MAX_REPLY_DEPTH) * _INDENT
             yield from _comment_lines(comment, indent, standing(comment, verdicts))
             yield from _note_lines(comment.note, notes, indent, every=every)
             yield from (" " * indent + dim(line) for line in conversation_lines(comment))
@@ -312,7 +312,7 @@ def _note_lines(
         return
     margin = " " * indent
     if note.id is None:
-        yield from (margin + dim(line) for line in _wrapped(harmless(note.notice)))
+        yield from (margin + dim(line) for line in _wrapped(sanitized(note.notice)))
         return
     text = texts.get(note.id)
     lines = list(text_lines(text, markdown=True, indent=indent + _INDENT)) if text else [title_of(note.title)]
@@ -324,14 +324,14 @@ def _note_lines(
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     name = through(comment.speaker, name_of(comment, own=comment.own))
-    way = f"through {harmless(comment.through)}" if comment.through else distance_name(comment.distance)
+    way = f"through {sanitized(comment.through)}" if comment.through else distance_name(comment.distance)
     near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
         "",
         *([] if near else [way]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
-        *filter(None, [harmless(label)]),
+        *filter(None, [sanitized(label)]),
         item_ref(comment.id),
     ]
     about = " · ".join(facts)
@@ -342,7 +342,7 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     if (quote := comment.quote) is not None:
         said = f"on “{quote.exact}”"
         said += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(quote.state or "", "")
-        passage = harmless(" ".join(said.split()), prose=True)
+        passage = sanitized(" ".join(said.split()), prose=True)
         for line in wrap(passage, room - indent if room else display_width(passage)):
             yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion

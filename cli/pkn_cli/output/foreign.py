@@ -33,7 +33,7 @@ _HARMFUL = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
 _WHITE = frozenset("\t\n\v\f\r\x85\u2028\u2029")
 
 
-def harmless(text: str, *, lines: bool = False, prose: bool = False) -> str:
+def sanitized(text: str, *, lines: bool = False, prose: bool = False) -> str:
     """Make text safe to print and keep its length.
 
     Line breaks and tabs become spaces unless `lines`. Only `prose`, an item's text, keeps marks of direction.

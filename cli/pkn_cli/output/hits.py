@@ -10,12 +10,12 @@ from contextlib import contextmanager
 import click
 
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import age_of, ref_of, title_of, verdict_words, writers_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
-from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
+from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 
 _INDENT = "    "
 _SEPARATOR = " · "
@@ -61,9 +61,9 @@ def print_hit(rank: int, hit: Hit) -> None:
     if hit.variants:
         click.echo(f"{_INDENT}{dim(_variants(hit.variants))}")
     if hit.explain is not None:
-        factors = ", ".join(f"{harmless(name)} {value:.3g}" for name, value in hit.explain.items())
+        factors = ", ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.explain.items())
         if hit.text_parts:
-            parts = " + ".join(f"{harmless(name)} {value:.3g}" for name, value in hit.text_parts.items())
+            parts = " + ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.text_parts.items())
             factors += f"; text is {parts}"
         for line in wrap(f"score {hit.score:.3g}: {factors}", prose_columns() - len(_INDENT)):
             click.echo(f"{_INDENT}{dim(line)}")
@@ -88,23 +88,23 @@ def _about(hit: Hit) -> list[str]:
     if not hit.confirmed:
         parts.append("phrase not confirmed")
     if hit.kind != "note":
-        parts.append(harmless(hit.kind))
+        parts.append(sanitized(hit.kind))
     if hit.attached_to is not None:
         parts.append(f"attached to {title_of(hit.attached_to.title)}")
     elif hit.folder != "/":
-        parts.append(harmless(hit.folder[1:]) + "/")
+        parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
         parts.append(f"{size(hit.size)}, not on this machine")
-    parts.extend(f"#{harmless(tag)}" for tag in hit.tags)
+    parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 
 
 def _variants(variants: Sequence[Variant]) -> str:
     """Count the variants of each likeness, and say how to see them."""
-    counts = Counter(harmless(one.likeness) for one in variants)
+    counts = Counter(sanitized(one.likeness) for one in variants)
     names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
     told = [f"{times} {names.get(name, (name, name + 's'))[times != 1]}" for name, times in counts.items()]
-    more = ", and more" if len(variants) == MOST_VARIANTS else ""
+    more = ", and more" if len(variants) == MAX_VARIANTS else ""
     return f"also as {', '.join(told)}{more}; --all shows each"
 
 
@@ -113,7 +113,7 @@ def marked_lines(passage: str, marks: Sequence[Mark]) -> list[str]:
 
     Making it harmless changes characters one for one, so the marks stay where they were.
     """
-    text = harmless(passage, prose=True)
+    text = sanitized(passage, prose=True)
     on, off = (BOLD_ON, BOLD_OFF) if coloured() else ("**", "**")
     pieces, at = [], 0
     for mark in sorted(marks, key=lambda mark: mark.start):
@@ -129,4 +129,4 @@ def _emphasised(line: str) -> str:
 
 
 def corrected(word: Suggestion) -> str:
-    return f"no item has {harmless(word.word)}; searched for {harmless(word.instead)}"
+    return f"no item has {sanitized(word.word)}; searched for {sanitized(word.instead)}"

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.work import ImportAccount, Omission
 
-_MOST_NAMES = 5
+_MAX_NAMES = 5
 
 
 def account_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str]:
@@ -30,8 +30,8 @@ def account_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str
 
 
 def _omitted(one: Omission) -> str:
-    names = ", ".join(f'"{name}"' for name in one.names[:_MOST_NAMES])
-    if len(one.names) > _MOST_NAMES:
+    names = ", ".join(f'"{name}"' for name in one.names[:_MAX_NAMES])
+    if len(one.names) > _MAX_NAMES:
         names += ", more with --json"
     named = f" ({names})" if names else ""
-    return harmless(f"{one.count:,} {one.what}{named}: {'; '.join(filter(None, (one.outcome, one.cure)))}")
+    return sanitized(f"{one.count:,} {one.what}{named}: {'; '.join(filter(None, (one.outcome, one.cure)))}")

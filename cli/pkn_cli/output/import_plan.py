@@ -8,15 +8,15 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from pathlib import PurePath
 
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import display_width
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, PlannedFile
 from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
-MOST_NAMED = 20
+MAX_LISTED_FILES = 20
 """Most files of one audience that are named one by one. More are shown by folder."""
-_MOST_LINES = 12
+_MAX_LINES = 12
 _NAME_COLUMNS = 40
 _LARGE_BYTES = 10_000_000
 _NOTES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
@@ -40,15 +40,15 @@ def plan_lines(planned: ImportSummary, roots: Sequence[str], columns: int) -> It
     for audience in dict.fromkeys((*_HEADINGS, *sorted(by_audience))):
         if not (files := by_audience[audience]):
             continue
-        yield f"{_HEADINGS.get(audience, f'To {harmless(audience)}')}, {_files(len(files))}:"
-        yield from _named(files, places) if len(files) <= MOST_NAMED else _grouped(files, places)
+        yield f"{_HEADINGS.get(audience, f'To {sanitized(audience)}')}, {_files(len(files))}:"
+        yield from _named(files, places) if len(files) <= MAX_LISTED_FILES else _grouped(files, places)
     yield from left_out_lines(planned.ignored, places)
 
 
 def export_lines(summary: ImportSummary) -> Iterator[str]:
     """Yield a line for each file of another program: which program, and how much is in it."""
     for one in summary.exports:
-        yield f"{harmless(PurePath(one.path).name)}: {harmless(one.name)}, {count(one.entries, one.entry)}"
+        yield f"{sanitized(PurePath(one.path).name)}: {sanitized(one.name)}, {count(one.entries, one.entry)}"
 
 
 def _named(files: Iterable[PlannedFile], places: _Places) -> Iterator[str]:
@@ -59,7 +59,7 @@ def _named(files: Iterable[PlannedFile], places: _Places) -> Iterator[str]:
 def _grouped(files: Sequence[PlannedFile], places: _Places) -> Iterator[str]:
     """Yield folders with counts, then each unusual file."""
     folders = Counter(places.folder(one.path) for one in files)
-    most = _MOST_LINES if len(folders) <= _MOST_LINES else _MOST_LINES - 1
+    most = _MAX_LINES if len(folders) <= _MAX_LINES else _MAX_LINES - 1
     shown = sorted(folders.most_common(most))
     for folder, number in shown:
         yield places.row(folder or "not in a folder", number)
@@ -72,21 +72,21 @@ def _grouped(files: Sequence[PlannedFile], places: _Places) -> Iterator[str]:
     for one in files:
         if (large := _large(one.path)) is not None:
             unusual[one.path] = ", ".join(filter(None, (one.why, large)))
-    if sum(others.values()) <= _MOST_LINES:
+    if sum(others.values()) <= _MAX_LINES:
         strange = [one.path for one in files if PurePath(one.path).suffix.lower() in others]
         unusual = {**dict.fromkeys(strange, "no note"), **unusual}
     elif others:
         listed = sorted(others.items(), key=lambda item: -item[1])
-        words = [f"{number} {harmless(suffix) or 'without a suffix'}" for suffix, number in listed[:6]]
+        words = [f"{number} {sanitized(suffix) or 'without a suffix'}" for suffix, number in listed[:6]]
         yield from places.wrapped(f"among them {', '.join(words)}{' and others' if len(listed) > 6 else ''}")
     yield from _some(unusual, places)
 
 
 def _some(files: Mapping[str, str], places: _Places) -> Iterator[str]:
-    for path, why in list(files.items())[:MOST_NAMED]:
+    for path, why in list(files.items())[:MAX_LISTED_FILES]:
         yield from places.lines(path, why)
-    if len(files) > MOST_NAMED:
-        yield f"  and {len(files) - MOST_NAMED} more like these; --dry-run --json names all"
+    if len(files) > MAX_LISTED_FILES:
+        yield f"  and {len(files) - MAX_LISTED_FILES} more like these; --dry-run --json names all"
 
 
 def left_out_lines(ignored: Sequence[IgnoredFile], places: _Places) -> Iterator[str]:
@@ -127,7 +127,7 @@ class _Places:
         self._columns = columns
 
     def shown(self, path: str) -> str:
-        return harmless(os.path.relpath(path, self._base) if path.startswith(self._base + os.sep) else path)
+        return sanitized(os.path.relpath(path, self._base) if path.startswith(self._base + os.sep) else path)
 
     def folder(self, path: str) -> str:
         first, slash, _ = self.shown(path).partition(os.sep)
@@ -135,7 +135,7 @@ class _Places:
 
     def lines(self, path: str, about: str) -> Iterator[str]:
         """Yield a file and a remark about it, on two lines if they do not fit on one."""
-        name, about = self.shown(path), harmless(about)
+        name, about = self.shown(path), sanitized(about)
         room = self._columns - 2
         if about and display_width(name) + display_width(about) + 3 <= room:
             yield f"  {name} ({about})"

@@ -11,7 +11,7 @@ from markdown_it.rules_inline import StateInline
 from markdown_it.tree import SyntaxTreeNode
 from rich.text import Text
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import display_width
 
 QUIET = "dim"
@@ -25,7 +25,7 @@ _FORMULA = re.compile(r"\$\$[^$]+\$\$|\$(?!\s)[^$\n]*[^\s$\\]\$(?!\d)")
 # A line break by the author or by an editor that wraps. Foreign text cannot hold this character.
 _SOFT = "\x01"
 # Editors wrap at 50 columns or more; the lines of a poem or an address are shorter.
-_LEAST_WRAPPED = 50
+_MIN_WRAP_COLUMN = 50
 
 
 def formula(state: StateInline, silent: bool) -> bool:
@@ -61,13 +61,13 @@ def _add(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, styled: bool) 
             _add_link(text, node, style, styled)
         elif node.type == "image":
             address = _readable(str(node.attrs.get("src", "")))
-            text.append(f"[{harmless(node.content) or 'picture'}: {address}]", f"{style} {QUIET}")
+            text.append(f"[{sanitized(node.content) or 'picture'}: {address}]", f"{style} {QUIET}")
         else:
             mark = "" if styled else _MARKS.get(node.type, "")
             inner = f"{style} {_STYLES.get(node.type, '')}"
             text.append(mark)
             # Entities are decoded by now: &#8238; was harmless in the source.
-            content = harmless(node.content, lines=node.type == "formula", prose=True)
+            content = sanitized(node.content, lines=node.type == "formula", prose=True)
             text.append(_HTML_BREAK.sub("\n", content) if node.type == "text" else content, inner)
             _add(text, node.children, inner, styled)
             text.append(mark)
@@ -84,12 +84,12 @@ def _add_link(text: Text, node: SyntaxTreeNode, style: str, styled: bool) -> Non
 
 def _readable(address: str) -> str:
     """Return a URL as it is, and the path of a file without percent-encoding."""
-    return harmless(address if ":" in address else unquote(address))
+    return sanitized(address if ":" in address else unquote(address))
 
 
 def _was_wrapped(lines: Sequence[str]) -> bool:
     """Tell whether an editor wrapped these lines: no line has room for the first word of the next."""
     widest = max(map(display_width, lines))
-    return widest >= _LEAST_WRAPPED and all(
+    return widest >= _MIN_WRAP_COLUMN and all(
         display_width(f"{line} {following.partition(' ')[0]}") > widest for line, following in pairwise(lines)
     )

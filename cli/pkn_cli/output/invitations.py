@@ -7,7 +7,7 @@ import sys
 from pkn_cli.context import App
 from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.output.amounts import ago, moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import Invitation, InvitationState
@@ -25,7 +25,7 @@ def _command_that_makes(invitation: Invitation) -> str:
 def print_invitation(app: App, one: Invitation, *, message: str | None = None) -> None:
     """Print an invitation, or a message with it. Its QR code appears on a terminal that has room for it."""
     if one.state is not InvitationState.OPEN:
-        app.say(harmless(one.invitation))
+        app.say(sanitized(one.invitation))
         was = "expired" if one.state is InvitationState.EXPIRED else "was used"
         event = (
             "was ended by a removal, departure or restore"
@@ -37,7 +37,7 @@ def print_invitation(app: App, one: Invitation, *, message: str | None = None) -
     code = [] if message else qr_code(one.invitation, beside=_OTHER_LINES)
     for line in code:
         app.say(line)
-    app.say(harmless(message or one.invitation, lines=True).rstrip())
+    app.say(sanitized(message or one.invitation, lines=True).rstrip())
     if one.kind == "device":
         joining = shell_command("pkn up --join TEXT")
         app.note(f"on your new machine type: {joining}; it works once, until {moment(one.expires)}")
@@ -48,7 +48,7 @@ def print_invitation(app: App, one: Invitation, *, message: str | None = None) -
         if one.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
         ending = typed("invite remove {}", one.number)
-        app.note(f"anybody who has it can read all of {harmless(one.circle)}; to end it: {ending}")
+        app.note(f"anybody who has it can read all of {sanitized(one.circle)}; to end it: {ending}")
     else:
         joining = shell_command("pkn join TEXT")
         app.note(f"send it to one person, who types: {joining}; it works once, until {moment(one.expires)}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_cli.output.amounts import age, ago, date, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.references import after_first_writer, author_name, item_ref, name_of
 from pkn_cli.output.referrals import through
 from pkn_cli.output.tables import print_table
@@ -15,7 +15,7 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
-    return harmless(item.feed or "") or through(item.speaker, signer_of(item))
+    return sanitized(item.feed or "") or through(item.speaker, signer_of(item))
 
 
 def signer_of(item: ItemSummary) -> str:
@@ -45,7 +45,7 @@ def id_of(item: ItemSummary) -> str:
 
 
 def title_of(title: str) -> str:
-    return harmless(title) or "(no title)"
+    return sanitized(title) or "(no title)"
 
 
 def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
@@ -56,7 +56,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
             [
                 ref_of(item),
                 item.kind,
-                "".join(f"[{harmless(one.mark)}] " for one in item.verdicts[:1]) + title_of(item.title),
+                "".join(f"[{sanitized(one.mark)}] " for one in item.verdicts[:1]) + title_of(item.title),
                 writers_of(item),
                 age_of(item),
                 size(item.size) if item.size else "",
@@ -74,5 +74,5 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
 
 def verdict_words(verdict: Verdict) -> str:
     """Name the mark, its author and its age."""
-    mark = harmless(verdict.mark.replace("-", " "))
+    mark = sanitized(verdict.mark.replace("-", " "))
     return f"{mark}: {name_of(verdict, own=verdict.own)}, {ago(verdict.time)}"

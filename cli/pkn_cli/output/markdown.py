@@ -20,7 +20,7 @@ from rich.console import Console, JustifyMethod
 from rich.style import Style
 from rich.text import Text
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.inline import QUIET, formula, inline_text
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import coloured
@@ -29,13 +29,13 @@ from pkn_protocol.text.conflicts import BEGIN, disputes_in, split_lines
 
 _WIKI = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _READING_COLUMNS = 96
-_LEAST_COLUMNS = 24  # for text in lists and quotes; deeper ones are not indented
-_MOST_NESTING = 40
+_MIN_COLUMNS = 24  # for text in lists and quotes; deeper ones are not indented
+_MAX_NESTING = 40
 _HEADINGS = {"h1": "bold underline", "h2": "bold", "h3": "bold italic"}
 _CODE = "    "
-_MOST_CODE = 20_000  # characters that are coloured
-_LEAST_CELL = 9
-_MOST_CELLS = 10_000  # short lines below a wide head become wide rows, which take seconds to lay out
+_MAX_HIGHLIGHT_CHARS = 20_000  # characters that are coloured
+_MIN_CELL_WIDTH = 9
+_MAX_CELLS = 10_000  # short lines below a wide head become wide rows, which take seconds to lay out
 _ALIGNED: dict[str, JustifyMethod] = {"text-align:right": "right", "text-align:center": "center"}
 _PLAIN = frozenset(
     {"paragraph_open", "paragraph_close", "inline", "text", "softbreak", "formula", "code_block"}
@@ -52,12 +52,12 @@ def rendered(
 
     Returns None for a text without Markdown, and for one that is nested too deep or has too many cells.
     """
-    tokens = _parse(harmless(text, lines=True, prose=True))
-    if any(token.level >= _MOST_NESTING - 1 for token in tokens) or not (
+    tokens = _parse(sanitized(text, lines=True, prose=True))
+    if any(token.level >= _MAX_NESTING - 1 for token in tokens) or not (
         tokens and (targets or any(map(_is_markup, tokens)))
     ):
         return None
-    if sum(token.type == "td_open" for token in tokens) > _MOST_CELLS:
+    if sum(token.type == "td_open" for token in tokens) > _MAX_CELLS:
         return None
     _name_targets(tokens, targets or {})
     nodes = SyntaxTreeNode(tokens).children
@@ -92,7 +92,7 @@ def _parse(text: str) -> list[Token]:
 
 @cache
 def _parser() -> MarkdownIt:
-    parser = MarkdownIt("commonmark", {"html": False, "maxNesting": _MOST_NESTING})
+    parser = MarkdownIt("commonmark", {"html": False, "maxNesting": _MAX_NESTING})
     parser.enable(["table", "strikethrough"]).inline.ruler.before("escape", "formula", formula)
     return parser
 
@@ -156,7 +156,7 @@ class _Page:
             case "hr":
                 return [Text("─" * width, QUIET)]
             case _:
-                return wrapped(Text(harmless(node.content, lines=True, prose=True)), width)
+                return wrapped(Text(sanitized(node.content, lines=True, prose=True)), width)
 
     def _inline(self, node: SyntaxTreeNode) -> Text:
         return inline_text(node, styled=self._styled)
@@ -184,13 +184,13 @@ class _Page:
         return lines
 
     def _code(self, node: SyntaxTreeNode, width: int) -> list[Text]:
-        code = harmless(node.content, lines=True, prose=True).rstrip("\n").expandtabs(4)
+        code = sanitized(node.content, lines=True, prose=True).rstrip("\n").expandtabs(4)
         language = node.info.split(" ")[0] if node.type == "fence" else ""
         text = Text(code)
-        if self._styled and language and len(code) <= _MOST_CODE:
+        if self._styled and language and len(code) <= _MAX_HIGHLIGHT_CHARS:
             from pkn_cli.output.code import highlighted
 
-            text = highlighted(code, harmless(language))
+            text = highlighted(code, sanitized(language))
         # The terminal itself wraps long lines: a command that is copied stays one line.
         return _beside(Text(_CODE), Text(_CODE), [*text.split("\n", allow_blank=True)], width)
 
@@ -198,7 +198,7 @@ class _Page:
         from rich.table import Table
 
         head, *rows = [row.children for part in node.children for row in part.children]
-        if width < _LEAST_CELL * len(head):
+        if width < _MIN_CELL_WIDTH * len(head):
             return self._cards(head, rows, width)
         table = Table(box=SIMPLE_HEAD, pad_edge=False, border_style=QUIET, header_style="bold")
         table.show_edge = False
@@ -235,7 +235,7 @@ def wrapped(text: Text, width: int) -> list[Text]:
 
 def _within(width: int, indent: int) -> int:
     """Return the width of an indented block. Where it would be too narrow, the block is not indented."""
-    return width - indent if width - indent >= _LEAST_COLUMNS else width
+    return width - indent if width - indent >= _MIN_COLUMNS else width
 
 
 def _beside(first: Text, others: Text, lines: Sequence[Text], width: int) -> list[Text]:

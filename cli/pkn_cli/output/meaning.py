@@ -10,7 +10,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF, OFFER_MODEL, MeaningState, ModelOfferRequest
@@ -42,7 +42,7 @@ def offer_for_question(app: App, question: str) -> None:
 def state_line(state: MeaningState | None) -> str:
     if state is None or state.model == OFF:
         return ""
-    return f"{harmless(state.model)}, {_doing(state)}"
+    return f"{sanitized(state.model)}, {_doing(state)}"
 
 
 def _doing(state: MeaningState) -> str:
@@ -65,7 +65,7 @@ def wait_for_model(app: App) -> None:
         else:
             return
     if state.problem:
-        app.note(f"{harmless(state.problem)}; search by words goes on, and the same command tries again")
+        app.note(f"{sanitized(state.problem)}; search by words goes on, and the same command tries again")
     elif state.done < state.total:
         left = count(state.total - state.done, "item")
         app.note(f"reading {left} in the background; {typed('status')} shows the progress")

@@ -6,7 +6,7 @@ import click
 
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import age
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
 from pkn_cli.output.references import author_name, chosen_readers, place_of_item
 from pkn_cli.output.referrals import passing_lines, through
@@ -15,7 +15,7 @@ from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 
-_LEAST_TITLE = 16
+_MIN_TITLE_WIDTH = 16
 _COMMENTED_TITLE, _COMMENT = 40, 120
 _FEED_TITLE = 40
 _ONE = {
@@ -55,7 +55,7 @@ def print_news(line: NewsLine, number: str = "") -> None:
         number,
     )
     if is_below:
-        click.echo(f"{' ' * len(number)}  {harmless(said, prose=True)}")
+        click.echo(f"{' ' * len(number)}  {sanitized(said, prose=True)}")
     for hint in passing_lines(line.passing, ref_of(line.item)):
         click.echo(dim(f"{' ' * len(number)}  {hint}"))
     if line.event and (more := line.event_words[1]):
@@ -71,14 +71,14 @@ def print_match(item: ItemSummary, *, confirmed: bool) -> None:
 
 def _told(line: NewsLine) -> str:
     if line.feed is not None:
-        feed = harmless(clip(line.feed, _FEED_TITLE))
+        feed = sanitized(clip(line.feed, _FEED_TITLE))
         return f"{feed}:" if line.count == 1 else f"{feed}: {line.count:,} entries,"
     who, count = _who(line), line.count
     if line.reason is NewsReason.QUESTION and line.item.speaker and count == 1:
-        return f"{harmless(line.item.speaker)} asks, through {signer_of(line.item)}:"
+        return f"{sanitized(line.item.speaker)} asks, through {signer_of(line.item)}:"
     if line.event:
         return f"{who} {line.event_words[0]}"
-    for_what = harmless(", ".join(line.watches))
+    for_what = sanitized(", ".join(line.watches))
     if line.reason is NewsReason.MATCH:
         if count > 1:
             return f"{for_what}: {count:,} matches,"
@@ -111,7 +111,7 @@ def _who(line: NewsLine) -> str:
         name = author_name(said.author, said.author_name, claimed=said.author_claimed, own=said.own)
     if speaker and line.count == 1:
         return f"{through(speaker, name)},"
-    return harmless(line.item.feed) if line.item.feed and said is None else name
+    return sanitized(line.item.feed) if line.item.feed and said is None else name
 
 
 def _about(line: NewsLine) -> list[str]:
@@ -138,9 +138,9 @@ def _about(line: NewsLine) -> list[str]:
 
 def _print(item: ItemSummary, title: str, told: str, before: str, about: list[str], number: str = "") -> None:
     reference = ref_of(item)
-    facts = f"({harmless(', '.join(about))})"
+    facts = f"({sanitized(', '.join(about))})"
     room = columns()
     if room is not None:
         others = display_width(f"{number}{reference}  {told} {before}  {facts}")
-        title = clip(title, max(room - others, _LEAST_TITLE))
+        title = clip(title, max(room - others, _MIN_TITLE_WIDTH))
     click.echo(f"{dim(number)}{accent(reference)}  {told} {before}{bold(title)}  {dim(facts)}")

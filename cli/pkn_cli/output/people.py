@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.references import claimed_name, distance_name, key_ref, person_name
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.discovering import Expert
@@ -17,11 +17,11 @@ def print_person(person: Person, *, key: bool = True) -> None:
     """Print everything known about a person, the fingerprint to compare included; `key` adds the id."""
     print_fields(
         [
-            ("you call them", harmless(person.petname or "")),
+            ("you call them", sanitized(person.petname or "")),
             ("they say", _claim(person)),
-            ("name", harmless(person.name or "") if person.trust is Trust.SELF else ""),
-            ("id", harmless(person.id) if key else ""),
-            ("fingerprint", harmless(person.fingerprint)),
+            ("name", sanitized(person.name or "") if person.trust is Trust.SELF else ""),
+            ("id", sanitized(person.id) if key else ""),
+            ("fingerprint", sanitized(person.fingerprint)),
             ("trust", trust_line(person)),
             ("here", f"{count(person.items, 'item')}, {count(person.devices, 'device')}, {seen(person)}"),
         ]
@@ -32,7 +32,7 @@ def _claim(person: Person) -> str:
     """Return the name that a person gave themselves, where the petname is another."""
     if person.trust is Trust.SELF or (person.petname and person.name in (None, "", person.petname)):
         return ""
-    return harmless(person.name or "") if person.petname else claimed_name(person.name or "")
+    return sanitized(person.name or "") if person.petname else claimed_name(person.name or "")
 
 
 def trust_line(person: Person) -> str:
@@ -53,7 +53,7 @@ def standing(person: Person | Peer | Expert) -> str:
         return "trusted"
     is_far = person.trust is Trust.NONE and not (person.circles or person.distance)
     if is_far and person.former_circles:
-        return f"formerly in {harmless(', '.join(person.former_circles))}"
+        return f"formerly in {sanitized(', '.join(person.former_circles))}"
     if is_far and person.met_in:
         return "former colleague"
     return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Self
 
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import clip, is_terminal
 from pkn_system import system
 
@@ -81,7 +81,7 @@ class StatusLine:
             wait = _REDRAW_SECONDS
             if self._text != drawn:
                 drawn = self._text
-                _write(_CLEAR + clip(harmless(drawn), _columns() - 1))
+                _write(_CLEAR + clip(sanitized(drawn), _columns() - 1))
         if drawn is not None and not self._keep:
             _write(_CLEAR)
 

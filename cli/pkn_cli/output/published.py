@@ -6,7 +6,7 @@ from pkn_cli.context import App
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.deliveries import note_written
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import accent, bold, clip, columns, display_width
@@ -15,7 +15,7 @@ from pkn_protocol.control.remarks import Remark
 
 # A text without a title has its first line for one.
 _TITLE_COLUMNS = 80
-_LEAST_TITLE = 16
+_MIN_TITLE_WIDTH = 16
 
 
 def print_published(app: App, item: Published) -> None:
@@ -24,7 +24,7 @@ def print_published(app: App, item: Published) -> None:
         outcome = "suggested change, public" if item.audience == "public" else "change sent to the author"
         _print(app, item, item_ref(item.id), [outcome])
         return
-    parts = [harmless(item.kind), *([size(item.size)] if item.size else []), _readers(item)]
+    parts = [sanitized(item.kind), *([size(item.size)] if item.size else []), _readers(item)]
     # The item's own reference: that of a version changes with each edit.
     _print(app, item, item_ref(item.item), parts)
     if (
@@ -49,7 +49,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     room = columns()
     most = _TITLE_COLUMNS
     if room is not None:
-        most = max(min(most, room - display_width(f"{reference}    ({facts})")), _LEAST_TITLE)
+        most = max(min(most, room - display_width(f"{reference}    ({facts})")), _MIN_TITLE_WIDTH)
     app.say(f"{accent(reference)}  {bold(clip(title_of(written.title), most))}  ({facts})")
     for warning in written.warnings:
         app.note(f"pkn: {warning}")
@@ -67,8 +67,8 @@ def _readers(item: Published | Remark) -> str:
     if isinstance(item, Remark) and item.audience.startswith("did:key:"):
         return "to everybody who can read the item, with your name"
     if item.audience == "private" or item.readers is None:
-        return harmless(item.audience)
-    return f"to {harmless(item.audience)}: {count(item.readers, 'person', 'people')}"
+        return sanitized(item.audience)
+    return f"to {sanitized(item.audience)}: {count(item.readers, 'person', 'people')}"
 
 
 def old_versions_note() -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.people import Peer
 from pkn_protocol.control.reach import Reachability
 
@@ -17,12 +17,12 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
         f"(at most {size(reach.most_relayed_bytes)})"
     )
     return [
-        ("internet", harmless(reach.summary)),
-        ("would help", harmless(reach.advice)),
+        ("internet", sanitized(reach.summary)),
+        ("would help", sanitized(reach.advice)),
         ("relays", relayed if reach.helper or reach.pipes or reach.relayed_bytes else ""),
     ]
 
 
 def way_to(peer: Peer) -> str:
     """Say whether a connection is direct, or through whom it goes."""
-    return harmless(f"through {peer.through}" if peer.through else peer.way or "")
+    return sanitized(f"through {peer.through}" if peer.through else peer.way or "")

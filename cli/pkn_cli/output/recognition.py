@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.recognition import OFF, RecognitionState
 
@@ -14,7 +14,7 @@ from pkn_protocol.control.recognition import OFF, RecognitionState
 def recognition_line(state: RecognitionState | None) -> str:
     if state is None or state.setting == OFF:
         return ""
-    parts = [harmless(state.setting), f"{state.done:,} of {count(state.total, 'file')} done"]
+    parts = [sanitized(state.setting), f"{state.done:,} of {count(state.total, 'file')} done"]
     if state.empty or state.failures:
         read = state.done - state.empty - state.failures
         parts[-1] += f" ({read:,} read, {state.empty:,} without words, {state.failures:,} could not be read)"
@@ -22,7 +22,7 @@ def recognition_line(state: RecognitionState | None) -> str:
         parts.append(f"downloading the model, {size(state.downloaded)} so far")
     elif state.title is not None:
         parts.append(
-            f"now {harmless(state.title)}" + ("" if state.percent is None else f" ({state.percent} %)")
+            f"now {sanitized(state.title)}" + ("" if state.percent is None else f" ({state.percent} %)")
         )
     if state.absent:
         parts.append(f"{state.absent:,} not on this machine yet")
@@ -31,7 +31,7 @@ def recognition_line(state: RecognitionState | None) -> str:
 
 def failure_lines(state: RecognitionState | None) -> Iterator[str]:
     for file in state.failed if state else ():
-        yield harmless(f"{file.title} ({item_ref(file.item)}) lacks recognised words: {file.problem}")
+        yield sanitized(f"{file.title} ({item_ref(file.item)}) lacks recognised words: {file.problem}")
     if state and state.failures > len(state.failed):
         yield f"{count(state.failures - len(state.failed), 'more file')} with missing words"
     if state and state.offered:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Protocol
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import Contributor, ItemSummary
@@ -26,8 +26,8 @@ _NEEDS_QUOTES = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
 def item_ref(identifier: str) -> str:
     """Return the beginning of an item's id, as `pkn show` takes it."""
     if not identifier.startswith(_ITEM):
-        return harmless(identifier)
-    return harmless(identifier[len(_ITEM) : len(_ITEM) + _ITEM_CHARS])
+        return sanitized(identifier)
+    return sanitized(identifier[len(_ITEM) : len(_ITEM) + _ITEM_CHARS])
 
 
 def short_ref(reference: str) -> str:
@@ -42,14 +42,14 @@ def version_ref(identifier: str, item: str, *, current: bool) -> str:
 
 
 def device_ref(device: str) -> str:
-    return harmless(device[:_DEVICE_CHARS])
+    return sanitized(device[:_DEVICE_CHARS])
 
 
 def key_ref(person: str) -> str:
     """Return the beginning of a person's key, as `pkn trust` takes it."""
     if not person.startswith(_PERSON):
-        return harmless(person)
-    return harmless(person[len(_PERSON) : len(_PERSON) + _PERSON_CHARS])
+        return sanitized(person)
+    return sanitized(person[len(_PERSON) : len(_PERSON) + _PERSON_CHARS])
 
 
 def person_word(person: str, petname: str | None) -> str:
@@ -61,13 +61,13 @@ def person_ref(person: str, petname: str | None) -> str:
     """Return that word for a table, quoted where a shell needs it."""
     if not petname:
         return key_ref(person)
-    name = harmless(petname)
+    name = sanitized(petname)
     return "'" + name.replace("'", "'\\''") + "'" if _NEEDS_QUOTES.search(name) else name
 
 
 def claimed_name(name: str) -> str:
     """Mark a name that a person gave themselves, so that it is not taken for one that the user chose."""
-    return f"~{harmless(name)} (claimed)" if name else "no name"
+    return f"~{sanitized(name)} (claimed)" if name else "no name"
 
 
 def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
@@ -76,7 +76,7 @@ def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
         return "you"
     if not name:
         return key_ref(author)
-    return claimed_name(name) if claimed else harmless(name)
+    return claimed_name(name) if claimed else sanitized(name)
 
 
 class Authored(Protocol):
@@ -105,7 +105,7 @@ def after_first_writer(first: Contributor | None, editor: str) -> str:
 def person_name(petname: str | None, name: str | None) -> str:
     """Return the petname of a person, else the name that they claim, marked as claimed."""
     if petname:
-        return harmless(petname)
+        return sanitized(petname)
     return claimed_name(name) if name else ""
 
 
@@ -114,7 +114,7 @@ def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
-        return f"in {harmless(', '.join(circles))}"
+        return f"in {sanitized(', '.join(circles))}"
     if distance is None:
         return "stranger"
     return "you" if distance == 0 else f"distance {distance}"
@@ -125,17 +125,17 @@ def place_of_item(item: ItemSummary | ItemDetail) -> list[str]:
     if item.trust is Trust.NONE and item.distance == 1:
         if item.audience == "me":
             return ["to me"]
-        return [f"{'formerly in' if item.author_left else 'in'} {harmless(item.audience)}"]
+        return [f"{'formerly in' if item.author_left else 'in'} {sanitized(item.audience)}"]
     is_blocked = item.trust is Trust.BLOCKED
     near = "" if item.trust is Trust.SELF else distance_name(item.distance, blocked=is_blocked)
     if item.colleague:
         near = "colleague"
     elif item.through and not is_blocked:
-        near = f"through {harmless(item.through)}"
+        near = f"through {sanitized(item.through)}"
     lapsed = "" if item.unconfirmed_since is None else "unconfirmed copy"
     return [part for part in (near, lapsed, chosen_readers(item.audience)) if part]
 
 
 def chosen_readers(audience: str) -> str | None:
     """Write `to garden` for an item of a circle or for one person; None for other items."""
-    return None if audience in ("public", "trusted", "private") else f"to {harmless(audience)}"
+    return None if audience in ("public", "trusted", "private") else f"to {sanitized(audience)}"

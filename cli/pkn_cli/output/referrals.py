@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import Contributor
 
 def through(speaker: str | None, author: str) -> str:
     """Name the person whose words an author carries, and then that author."""
-    return f"{harmless(speaker)}, through {author}" if speaker else author
+    return f"{sanitized(speaker)}, through {author}" if speaker else author
 
 
 def state_lines(conversation: Conversation | None) -> Iterator[str]:
@@ -24,13 +24,13 @@ def state_lines(conversation: Conversation | None) -> Iterator[str]:
     if conversation.state == "closed":
         yield "closed by its asker"
     elif conversation.state == "solved":
-        yield harmless(f"solved by {conversation.solved_by}") if conversation.solved_by else "solved"
+        yield sanitized(f"solved by {conversation.solved_by}") if conversation.solved_by else "solved"
     elif conversation.edited_solution and conversation.own:
         command = typed("comment {} --solved", item_ref(conversation.edited_solution))
         yield f"the solution was edited, which ended your mark; to mark it again: {command}"
     elif conversation.state == "answered" and conversation.own:
         yield f"to mark the answer that solved it: {typed('comment ANSWER --solved')}"
-    yield from (harmless(way.words) for way in conversation.progress)
+    yield from (sanitized(way.words) for way in conversation.progress)
 
 
 def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
@@ -42,7 +42,7 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
         command = typed(
             "comment {} TEXT --onward" if is_onward else "comment {} TEXT", item_ref(origin.comment)
         )
-        yield harmless(f"to reply to {origin.reply_name}: {command}")
+        yield sanitized(f"to reply to {origin.reply_name}: {command}")
 
 
 def next_command(question: Question) -> str:
@@ -67,14 +67,16 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     if passing is None:
         return
     if passing.problem:
-        yield harmless(f"{passing.asker} gets no more answers: {passing.problem}")
+        yield sanitized(f"{passing.asker} gets no more answers: {passing.problem}")
     elif passing.asker is not None and not own:
-        yield harmless(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
+        yield sanitized(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
     for note in passing.notes:
         way = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
-        yield harmless(f'a guess: your note "{note.title}" may answer it{way if passing.takes_notes else ""}')
+        yield sanitized(
+            f'a guess: your note "{note.title}" may answer it{way if passing.takes_notes else ""}'
+        )
     if passing.recipients:
-        yield harmless(f"you passed it on to {', '.join(passing.recipients)}")
+        yield sanitized(f"you passed it on to {', '.join(passing.recipients)}")
     elif passing.allowed and own:
         yield f"its readers may pass it on to {passing.reach_in_words}"
     elif passing.allowed and not passing.may_know:
@@ -86,9 +88,9 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         else:
             way = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', to)}"
         why = "".join(f' (wrote "{note.title}")' for note in passing.because if note.author == person.author)
-        yield harmless(f"a guess: {name} may know{why}; {way}")
+        yield sanitized(f"a guess: {name} may know{why}; {way}")
     if passing.disclosure and not passing.recipients:
-        yield harmless(passing.disclosure)
+        yield sanitized(passing.disclosure)
 
 
 def conversation_lines(comment: Comment) -> Iterator[str]:
@@ -105,4 +107,4 @@ def conversation_lines(comment: Comment) -> Iterator[str]:
     if comment.reply_readers and not comment.own:
         connecting = "" if comment.connected else f"; to connect: {introduce}"
         reply = typed("comment {} TEXT --onward", reference)
-        yield harmless(f"to reply to {comment.speaker}: {reply}{connecting}")
+        yield sanitized(f"to reply to {comment.speaker}: {reply}{connecting}")

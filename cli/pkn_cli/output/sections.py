@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_protocol.control.circles import Circle
 
 
 def listed_name(circle: Circle) -> str:
     """Name a circle in the list, where sections stand under their team."""
-    return harmless(circle.name if circle.team is None else f"{circle.name} (in {circle.team})")
+    return sanitized(circle.name if circle.team is None else f"{circle.name} (in {circle.team})")
 
 
 def section_lines(circle: Circle) -> Iterator[str]:
     if circle.team is not None:
-        yield harmless(f"a section of {circle.team}")
+        yield sanitized(f"a section of {circle.team}")
     if circle.sections:
-        yield harmless(f"your sections in it: {', '.join(circle.sections)}")
+        yield sanitized(f"your sections in it: {', '.join(circle.sections)}")
     if circle.waiting:
-        yield harmless(circle.waiting)
+        yield sanitized(circle.waiting)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import moment
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.tables import print_table
@@ -35,12 +35,12 @@ def _names(people: Sequence[Contributor]) -> str:
 
 
 def _request_words(request: ReadRequest, what: str) -> str:
-    whom = _names(request.people) or f"everyone in {harmless(request.circle)}"
+    whom = _names(request.people) or f"everyone in {sanitized(request.circle)}"
     is_asked = request.waits and not request.asker.own
     asks = "asks you" if is_asked else f"asked {whom}"
-    due = f" by {harmless(request.due)}" if request.due else ""
+    due = f" by {sanitized(request.due)}" if request.due else ""
     reminded = f" (reminded {moment(request.reminded)})" if request.reminded and is_asked else ""
-    note = f": {harmless(' '.join(request.note.split()))}" if request.note else ""
+    note = f": {sanitized(' '.join(request.note.split()))}" if request.note else ""
     return f"{_name(request.asker)} {asks} to read {what}{due}{reminded}{note}"
 
 

@@ -6,16 +6,16 @@ from collections.abc import Callable, Sequence
 
 import click
 
-from pkn_cli.numbers import MOST_LINES
-from pkn_cli.output.foreign import harmless
+from pkn_cli.numbers import MAX_LINES
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_cli.output.wrapping import wrap
 
 _GAP = 2
-_MOST_PADDED = 60
+_MAX_PADDED_WIDTH = 60
 # Columns that the flexible one keeps while others can shrink, and that each keeps in the end.
 _GOOD, _LEAST = 24, 12
-_LEAST_PROSE = 30
+_MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
 
 
@@ -40,12 +40,12 @@ def print_table(
     first. A flexible last column is prose, and is wrapped instead. Elsewhere nothing is cut, and a row that
     is longer than others stands out. `numbered` is for terminals, and for tables without prose.
     """
-    cells = [[harmless("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
+    cells = [[sanitized("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
     room = columns()
     if room is None:
         widths = _widths(cells)
         # One long title must not push every other row out of sight.
-        widths[flexible] = min(widths[flexible], max(_MOST_PADDED, display_width(headers[flexible])))
+        widths[flexible] = min(widths[flexible], max(_MAX_PADDED_WIDTH, display_width(headers[flexible])))
         _print(cells, widths)
     elif flexible == len(headers) - 1:
         _print_prose(cells, room)
@@ -83,8 +83,8 @@ def _fitting(
 
 def line_number(number: int, of: int) -> str:
     """Return the margin of a line in a list of `of` lines: its number, or spaces for a line without one."""
-    shown = str(number) if 0 < number <= MOST_LINES else ""
-    return f"{shown:>{len(str(min(of, MOST_LINES)))}}  "
+    shown = str(number) if 0 < number <= MAX_LINES else ""
+    return f"{shown:>{len(str(min(of, MAX_LINES)))}}  "
 
 
 def _print(cells: Sequence[Sequence[str]], widths: Sequence[int], *, numbered: bool = False) -> None:
@@ -105,7 +105,7 @@ def _print_prose(cells: Sequence[Sequence[str]], room: int) -> None:
     """Print rows whose last cell is wrapped, beside the others or below them where there is little room."""
     widths = _widths([row[:-1] for row in cells])
     before = sum(widths) + _GAP * len(widths)
-    beside = room - before >= _LEAST_PROSE
+    beside = room - before >= _MIN_PROSE_WIDTH
     for number, (*others, prose) in enumerate(cells):
         begin = _padded(others, widths, header=number == 0)
         if beside:

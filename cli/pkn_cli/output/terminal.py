@@ -12,8 +12,8 @@ from pkn_system import system
 
 # Without a terminal nothing is cut, but prose is still wrapped.
 _PROSE_COLUMNS = 100
-_LEAST_COLUMNS = 40
-_MOST_PROSE_COLUMNS = 120
+_MIN_COLUMNS = 40
+_MAX_PROSE_COLUMNS = 120
 _FIRST_COMBINING = "\u0300"
 _NARROW_SIGNS = frozenset("‐–—‘’‚“”„•…‹›€→└")
 _JOINER = "\u200d"  # makes one emoji of several
@@ -39,12 +39,12 @@ def columns(stream: TextIO | None = None) -> int | None:
         return None
     import shutil
 
-    return max(shutil.get_terminal_size().columns, _LEAST_COLUMNS)
+    return max(shutil.get_terminal_size().columns, _MIN_COLUMNS)
 
 
 def prose_columns() -> int:
     """Return the width for prose."""
-    return min(columns() or _PROSE_COLUMNS, _MOST_PROSE_COLUMNS)
+    return min(columns() or _PROSE_COLUMNS, _MAX_PROSE_COLUMNS)
 
 
 def bold(text: str) -> str:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from pkn_cli.output.foreign import harmless
+from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.terminal import columns
 from pkn_cli.output.wrapping import wrap
 
-_MOST_RENDERED = 100_000
+_MAX_RENDERED_CHARS = 100_000
 """Characters. The parser would take a second for a longer text."""
 _FENCES = ("---", "+++")
 _FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
@@ -21,13 +21,13 @@ def text_lines(
     """Lay out a text that is indented by `indent` columns. On a terminal it does not repeat its `title`."""
     room = columns()
     if room is None:
-        return harmless(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
+        return sanitized(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
     text = text.replace("\r\n", "\n")
     if markdown:
         text = _without_fields(text)
     if text.strip() in ("", title):
         return ()
-    if markdown and len(text) <= _MOST_RENDERED:
+    if markdown and len(text) <= _MAX_RENDERED_CHARS:
         from pkn_cli.output.markdown import rendered
 
         lines = rendered(text, room - indent, title=title, targets=targets)
@@ -38,7 +38,7 @@ def text_lines(
 
 def _as_typed(text: str, room: int) -> Iterator[str]:
     """Yield the lines as they are. A long one is wrapped, and continues below its first word."""
-    for line in harmless(text, lines=True, prose=True).strip("\n").expandtabs(4).split("\n"):
+    for line in sanitized(text, lines=True, prose=True).strip("\n").expandtabs(4).split("\n"):
         yield from wrap(line, room, indent=" " * min(len(line) - len(line.lstrip(" ")), room // 2))
 
 

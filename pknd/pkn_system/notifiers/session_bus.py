@@ -24,7 +24,7 @@ _PORTAL = DBusAddress(
     "/org/freedesktop/portal/desktop", "org.freedesktop.portal.Desktop", "org.freedesktop.portal.OpenURI"
 )
 _CLICKS = MatchRule(type="signal", interface=_NAME, member="ActionInvoked")
-_MOST_CLICKABLE = 100
+_MAX_CLICKABLE = 100
 """Desktops keep fewer notifications of one program."""
 
 
@@ -33,7 +33,7 @@ class BusNotifier(Notifier):
         self._router: DBusRouter | None = None
         self._opened = AsyncExitStack()
         self._capabilities: list[str] = []
-        self._on_click: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MOST_CLICKABLE)
+        self._on_click: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MAX_CLICKABLE)
         """By service and number, since a restarted service counts from 1 again."""
 
     async def connect(self) -> None:
@@ -71,7 +71,7 @@ class BusNotifier(Notifier):
         async with _bounded():
             connection = await self._opened.enter_async_context(await open_dbus_connection(_bus_address()))
         self._router = router = await self._opened.enter_async_context(DBusRouter(connection))
-        clicks = self._opened.enter_context(router.filter(_CLICKS, bufsize=_MOST_CLICKABLE))
+        clicks = self._opened.enter_context(router.filter(_CLICKS, bufsize=_MAX_CLICKABLE))
         self._opened.callback(asyncio.create_task(self._follow(clicks)).cancel)
         await self._call(message_bus.AddMatch(_CLICKS), "")
 

@@ -28,7 +28,7 @@ assert sys.platform == "win32"
 _HOST = "127.0.0.1"
 _PROOF_HEADER = "Pkn-Proof"
 _SECRET_BYTES = 32
-_MOST_LINES = 32
+_MAX_LINES = 32
 _LINE_BYTES = 64 * 1024
 _TURN_SECONDS = 0.25
 
@@ -101,7 +101,7 @@ def connect(address: Address, seconds: float) -> tuple[socket.socket, Mapping[st
             f"HEAD /v1/ HTTP/1.1\r\nHost: pkn\r\nAuthorization: {authorization}\r\n\r\n".encode()
         )
         with connection.makefile("rb") as reply:
-            head = list(takewhile(bool, (reply.readline(_LINE_BYTES).strip() for _ in range(_MOST_LINES))))
+            head = list(takewhile(bool, (reply.readline(_LINE_BYTES).strip() for _ in range(_MAX_LINES))))
         if not any(hmac.compare_digest(line, f"{_PROOF_HEADER}: {address.proof}".encode()) for line in head):
             raise ConnectionRefusedError("another program has the port")
         on_failure.pop_all()

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 assert sys.platform == "win32"
 
-_MOST_SOCKETS = 512
+_MAX_SOCKETS = 512
 """FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
 _TURN_SECONDS = 0.01
 
@@ -35,10 +35,10 @@ class _WideSelector(selectors.SelectSelector):
     """Waits for one group of sockets, and polls any others in turns."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        if len(self.get_map()) <= _MOST_SOCKETS:
+        if len(self.get_map()) <= _MAX_SOCKETS:
             return super().select(timeout)
         keys = list(self.get_map().values())
-        first, *others = (keys[at : at + _MOST_SOCKETS] for at in range(0, len(keys), _MOST_SOCKETS))
+        first, *others = (keys[at : at + _MAX_SOCKETS] for at in range(0, len(keys), _MAX_SOCKETS))
         ready = [one for group in others for one in _ready(group, 0)]
         seconds = _TURN_SECONDS if timeout is None else min(max(timeout, 0), _TURN_SECONDS)
         return [*ready, *_ready(first, 0 if ready else seconds)]

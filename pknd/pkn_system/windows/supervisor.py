@@ -11,7 +11,7 @@ from pkn_system import system
 
 _FINAL = (0, 75)
 """Exit statuses: it was asked to stop, or another daemon serves the home."""
-_MOST_FAILURES = 5
+_MAX_FAILURES = 5
 _PAUSE_SECONDS = 5
 _SOUND_SECONDS = 60
 """After so long a run, earlier failures count no more."""
@@ -19,7 +19,7 @@ _SOUND_SECONDS = 60
 
 def supervise(errors: str, *command: str) -> None:
     failures = 0
-    while failures < _MOST_FAILURES:
+    while failures < _MAX_FAILURES:
         began = time.monotonic()
         with Path(errors).open("ab") as file:
             if system.start_apart(command, stdin=DEVNULL, stdout=DEVNULL, stderr=file).wait() in _FINAL:

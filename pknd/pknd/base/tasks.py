@@ -17,10 +17,10 @@ Loop = Callable[[], Awaitable[None]]
 
 PAUSE_SECONDS = 5.0
 """Pause before a failed loop starts again: a full disk stays full for a while."""
-_MOST_PAUSE_SECONDS, _MOST_EXPECTED_PAUSE_SECONDS = 300.0, 40.0
+_MAX_BACKOFF_SECONDS, _MAX_EXPECTED_BACKOFF_SECONDS = 300.0, 40.0
 """The pause doubles up to these. The user can end an expected error, and then waits for the work."""
 _TOLD_FAILURES = 3
-_PROOF_SECONDS, _MOST_PROOF_SECONDS = 30.0, 7200.0
+_PROOF_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
 """Work counts as sound once it has run for twice as long as it took to fail, within these bounds."""
 _log_failure = partial(log.failure, "daemon.task_failed")
 
@@ -66,14 +66,14 @@ async def kept_up(name: str, loop: Loop, *, pause: float = PAUSE_SECONDS) -> Non
             except Exception as error:
                 if isinstance(error, DomainError):
                     # Expected errors, such as a full disk, say what to do.
-                    most, hint = _MOST_EXPECTED_PAUSE_SECONDS, error.hint
+                    most, hint = _MAX_EXPECTED_BACKOFF_SECONDS, error.hint
                     log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=hint)
                 else:
-                    most = _MOST_PAUSE_SECONDS
+                    most = _MAX_BACKOFF_SECONDS
                     log.failure("daemon.loop_failed", error, loop=name)
                 ran = clock() - began
                 wait = max(pause, min(2 * wait, most)) if ran < _PROOF_SECONDS else pause
-                proof = min(max(2 * ran, _PROOF_SECONDS), _MOST_PROOF_SECONDS)
+                proof = min(max(2 * ran, _PROOF_SECONDS), _MAX_STABLE_SECONDS)
                 note_failure(name, error, wait + proof, key=key)
             await asyncio.sleep(wait)
     finally:

@@ -24,7 +24,7 @@ from pkn_system import system
 ASK, DONE = b"A", b"D"
 _FORGET = b"!"
 """Tells a child to empty its caches of words. It has no reply."""
-MOST_REPLY_BYTES = 32 * 1024 * 1024
+MAX_REPLY_BYTES = 32 * 1024 * 1024
 _HEAD = struct.Struct(">cI")
 ONE_THREAD = dict.fromkeys(
     ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "OMP_THREAD_LIMIT", "VECLIB_MAXIMUM_THREADS"), "1"
@@ -225,7 +225,7 @@ class _Child:
             environment=environment,
         )
         source, target = cast("tuple[IO[bytes], IO[bytes]]", (self.process.stdout, self.process.stdin))
-        self.pipes = Pipes(source, target, MOST_REPLY_BYTES)
+        self.pipes = Pipes(source, target, MAX_REPLY_BYTES)
         self._deadline = math.inf
         self._changed = threading.Event()
         threading.Thread(target=self._watch, name="pkn-watchdog", daemon=True).start()

@@ -29,8 +29,8 @@ _CAUSES = {
 }
 _SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
 """Settings that decide what others learn."""
-_MOST_NAMED = 12
-_MOST_WARNING_CHARS = 600
+_MAX_NAMED_PEOPLE = 12
+_MAX_WARNING_CHARS = 600
 """The warning travels in a header."""
 
 
@@ -123,12 +123,15 @@ def old_trust(pause: Pause, view: PeopleView, default_audience: str) -> str | No
         return None
     facts = [
         f"the default audience is {audience_label(view, default_audience)}",
-        f"you trust {_names(view, view.trusted, _MOST_NAMED)}",
-        *(f"{name} has {_names(view, members, _MOST_NAMED)}" for name, members in _circles(view).items()),
+        f"you trust {_names(view, view.trusted, _MAX_NAMED_PEOPLE)}",
+        *(
+            f"{name} has {_names(view, members, _MAX_NAMED_PEOPLE)}"
+            for name, members in _circles(view).items()
+        ),
     ]
     text = f"{_cause(pause)}, so your readers may be out of date: {'; '.join(facts)}"
-    if len(text) > _MOST_WARNING_CHARS:
-        text = f"{text[:_MOST_WARNING_CHARS]}…"
+    if len(text) > _MAX_WARNING_CHARS:
+        text = f"{text[:_MAX_WARNING_CHARS]}…"
     return Notice(text, NextStep(Step.REVIEW))
 
 

@@ -18,20 +18,20 @@ from pknd.finding.questions.note_answers import NoteAnswers
 from pknd.finding.questions.overview import QuestionList
 from pknd.finding.questions.relay import Relay
 from pknd.finding.questions.service import Referrals
-from pknd.finding.search.discovering import Discovering
+from pknd.finding.search.expert_search import ExpertSearch
 from pknd.finding.search.matching.matcher import Matchers
 from pknd.finding.search.matching.reading import TextReader
 from pknd.finding.search.meaning.offer import Offers
 from pknd.finding.search.meaning.service import Meaning
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.responder import Responder
-from pknd.finding.search.peers.waiting import Silences
+from pknd.finding.search.peers.waiting import UnresponsivePeers
 from pknd.finding.search.service import Queries
 from pknd.formats.media.reader import MediaReader
 from pknd.library.wiring import LibraryWing
 from pknd.network.channel.connection import Connection
 from pknd.network.handlers import PeerHandlers
-from pknd.network.sync.intake import Taken
+from pknd.network.sync.intake import IngestResult
 from pknd.network.wiring import NetworkWing
 from pknd.social.wiring import SocialWing
 from pknd.storage.wiring import StorageWing
@@ -51,8 +51,8 @@ class FindingWing:
         self.copies = copies = Copies(env, people, channel, sync, fetcher)
         fetcher.through_friend = copies.ask_for_content
         go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.charge)
-        self._silences = Silences()
-        forwarder = Forwarder(env, people, channel, sync, self._silences, go_between.forwarded)
+        self._unresponsive = UnresponsivePeers()
+        forwarder = Forwarder(env, people, channel, sync, self._unresponsive, go_between.forwarded)
         matchers = Matchers(lambda: fetcher.withheld.records)
         responder = Responder(env, people, forwarder, sync, matchers)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
@@ -66,17 +66,17 @@ class FindingWing:
             fetcher,
             holders,
             meaning,
-            self._silences,
+            self._unresponsive,
             copies.results,
             matchers,
         )
-        self.discovering = discovering = Discovering(
+        self.expert_search = expert_search = ExpertSearch(
             env, config, people, holders, meaning, copies.results, matchers
         )
-        gatherer = Gatherer(env, people, holders, discovering.may_know, matchers)
-        second_look = SecondLook(env, people, meaning, gatherer, discovering.may_know)
+        gatherer = Gatherer(env, people, holders, expert_search.may_know, matchers)
+        second_look = SecondLook(env, people, meaning, gatherer, expert_search.may_know)
         self.watching = Watching(env, people)
-        self.referrals = Referrals(env, publisher, remarks, items.contents, discovering)
+        self.referrals = Referrals(env, publisher, remarks, items.contents, expert_search)
         enclosures = Enclosures(env, publisher, items.contents)
         self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.authors)
         self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)
@@ -96,7 +96,7 @@ class FindingWing:
             env, people, network, responder.answer, go_between.give, library.live
         )
         sync.received.add(self._fetch_shared)
-        items.wire(related=discovering.related_to, passing=self.referrals.passing)
+        items.wire(related=expert_search.related_to, passing=self.referrals.passing)
         storage.config_changed.add(meaning.configured)
         self.loops: dict[str, Loop] = {
             "referrals": self.relay.run,
@@ -110,10 +110,10 @@ class FindingWing:
         }
 
     async def close(self) -> None:
-        await self._silences.requests.stop()
+        await self._unresponsive.requests.stop()
         await asyncio.to_thread(self.index_media.close)
 
-    def _fetch_shared(self, taken: Taken, connection: Connection | None) -> None:
+    def _fetch_shared(self, taken: IngestResult, connection: Connection | None) -> None:
         items = {record.item_id for record in taken.cited if record.kind == "share"}
         if connection is not None and items:
             self._network.late_writes.begin(self.copies.fetch_shared(connection.peer.author, items))

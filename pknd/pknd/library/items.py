@@ -44,9 +44,9 @@ from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
@@ -70,7 +70,7 @@ from pknd.library.links.warnings import file_warnings
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.preconditions import replanning
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
@@ -108,15 +108,15 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.item_names import titles_beginning
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import Filter, Held, items_by_author, listed, tag_counts
+from pknd.storage.store.records.lookup import Filter, StoredRecord, items_by_author, listed, tag_counts
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import note_standalone
 
-RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
+RelatedTo = Callable[[sqlite3.Connection, StoredRecord, int], Sequence[StoredRecord]]
 """Function that finds items similar to a version, up to a given number."""
-_MOST_RELATED = 3
+_MAX_RELATED_ITEMS = 3
 _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _PLACE = "it may still say where it was taken: pkn cannot clean this format"
@@ -169,7 +169,7 @@ class Items:
         self._clock_warning = clock_warning
 
     def wire(
-        self, *, related: RelatedTo, passing: Callable[[sqlite3.Connection, Held], Passing | None]
+        self, *, related: RelatedTo, passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None]
     ) -> None:
         """Take the parts of an item's details that the wing `finding` works out."""
         self._related, self._passing = related, passing
@@ -209,12 +209,12 @@ class Items:
         if made.draft.item is not None and made.draft.source is not None:
             said = await merge_with_edits(self._env, publisher, made.record.id)
             place += () if said is None or isinstance(said, Notice) else (said,)
-        captured = made.draft.captured
+        parsed = made.draft.parsed
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:
-            is_text_file = request.path is not None and captured.text
-            lacking = file_warnings(db, made.record, captured) if is_text_file else ()
-            return (*notes_on(captured), *page.notes, *planned.notes, *place, *lacking)
+            is_text_file = request.path is not None and parsed.text
+            lacking = file_warnings(db, made.record, parsed) if is_text_file else ()
+            return (*notes_on(parsed), *page.notes, *planned.notes, *place, *lacking)
 
         return await self.told(made.record, notes)
 
@@ -258,7 +258,9 @@ class Items:
     ) -> Published:
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | UnsignedRecord | ItemState]:
+        def plan(
+            db: sqlite3.Connection,
+        ) -> tuple[StoredRecord, EditRequest, EditPlan | UnsignedRecord | ItemState]:
             named = find_record(db, ref)
             state = state_of(db, named.record.item_id)
             if isinstance(named.record.body, Comment):
@@ -294,38 +296,38 @@ class Items:
             await self.contents.need(held, _FETCH_SECONDS)
         audience = held.record.audience or PUBLIC
         await asyncio.to_thread(check_secret, request.path, request.text, audience)
-        captured = await asyncio.to_thread(
+        parsed = await asyncio.to_thread(
             edited, self._env.store, held, item, request, self._people.view, plan.text
         )
-        is_same = captured.data is None and captured.path is None and item.payload is not None
+        is_same = parsed.data is None and parsed.path is None and item.payload is not None
         if is_same:
-            captured = replace(captured, text=await self._media.text(held))
+            parsed = replace(parsed, text=await self._media.text(held))
         has_new_text = not is_same and (request.path is not None or request.text is not None)
         draft = replace(
             draft_next(
                 plan.state,
                 held.record,
-                replace(captured, kind=plan.kind),
+                replace(parsed, kind=plan.kind),
                 plan.replaces,
                 has_new_text=has_new_text,
             ),
             expires=None,  # An edit keeps a feed's entry for good.
             written_at=None if file is None else Path(file),
             is_by_others=is_suggested or (plan.shared is not None and plan.shared.is_by_others),
-        ).stating(
+        ).with_fields(
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
             writers=plan.shared.writers if plan.shared else (),
             draft=plan.shared.draft if plan.shared else None,
         )
         if request.onward:
-            draft = draft.stating(onward=True, relays=True)
+            draft = draft.with_fields(onward=True, relays=True)
         [made] = await self._publisher.publish([draft])
 
         def notes(db: sqlite3.Connection) -> tuple[str, ...]:
             on_file = note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
             on_copies = warn_of_carried_text(db, self._people.view, made.record)
-            return (*notes_on(captured), *on_file, *on_copies, *notes_on_past(db, made.record))
+            return (*notes_on(parsed), *on_file, *on_copies, *notes_on_past(db, made.record))
 
         return await self.told(made.record, notes)
 
@@ -377,7 +379,7 @@ class Items:
             chosen = replace(_filter(db, wanted, view, self._env), strangers=strangers)
             read = partial(unconfirmed, view=view) if wanted.unconfirmed else listed
             before = _cursor(wanted.cursor and wanted.cursor.removeprefix(_PASSERS_BY))
-            found: list[Held] = []
+            found: list[StoredRecord] = []
             if not (wanted.cursor or "").startswith(_PASSERS_BY):
                 found, before = read(db, chosen, limit=wanted.limit + 1, before=before), None
             part = _PASSERS_BY if len(found) < wanted.limit else ""
@@ -445,7 +447,7 @@ class Items:
 
     async def _described(
         self,
-        held: Held,
+        held: StoredRecord,
         joined: ItemText | None,
         *,
         hidden: bool = False,
@@ -498,10 +500,10 @@ class Items:
             content_problem="" if detail.have_payload else self.contents.problem(held),
         )
 
-    def _similar(self, db: sqlite3.Connection, held: Held) -> tuple[Reference, ...]:
+    def _similar(self, db: sqlite3.Connection, held: StoredRecord) -> tuple[Reference, ...]:
         return tuple(
             Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
-            for one in self._related(db, held, _MOST_RELATED)
+            for one in self._related(db, held, _MAX_RELATED_ITEMS)
             if isinstance(one.record.body, Item)
         )
 
@@ -587,7 +589,7 @@ class Items:
     def note_on_place(self, draft: UnsignedVersion) -> tuple[str, ...]:
         if draft.audience == PRIVATE or draft.traces or self._publisher.keep_metadata:
             return ()
-        return (_PLACE,) if keeps_place(draft.captured) else ()
+        return (_PLACE,) if keeps_place(draft.parsed) else ()
 
     async def told(
         self,

@@ -18,24 +18,24 @@ from pknd.storage.store.records.audience_changes import new_item_within, notice_
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import Held, current, get, with_prefix
+from pknd.storage.store.records.lookup import StoredRecord, current, get, with_prefix
 from pknd.storage.store.records.remarks import current_remark, edited_comment
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import numbered_versions
 
 _BEGINNING = "bafyrei"
-_LEAST_CHARS = 4
+_MIN_PREFIX_CHARS = 4
 """Shortest id prefix that is accepted. If it is ambiguous, the error lists the matches."""
 _CID_CHARS = 59
 _NUMBER_CHARS = 6
 _ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
-_MOST_CANDIDATES = 10
+_MAX_CANDIDATES = 10
 _LISTED_CHARS = 10
 SHOWN_CHARS = 8
 """Number of id characters that tables show after the common prefix `bafyrei`, unless two ids would match."""
 
 
-def find_item(db: sqlite3.Connection, typed: str) -> Held:
+def find_item(db: sqlite3.Connection, typed: str) -> StoredRecord:
     """Find the item that the user means by a typed id, link or title. Raises DomainError if none fits."""
     # An item's id means its newest version. A later version's id means that version; `ID@3`, version 3.
     held = find_record(db, typed)
@@ -49,7 +49,7 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
     )
 
 
-def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
+def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> StoredRecord:
     """Find a version or comment by a typed id, link or title. Raises DomainError if none fits."""
     try:
         # An item gets a new id when its audience changes. With `follow`, the old id finds the new item.
@@ -64,7 +64,7 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
             # Only a hint: a script that edits by title must not bring back a trashed page.
             if trashed := titled(db, " ".join(title.split()), trashed=True):
                 step = NextStep(Step.RESTORE_ITEM, {"item": title})
-                candidates = tuple(_namesake(db, page) for page in trashed[:_MOST_CANDIDATES])
+                candidates = tuple(_namesake(db, page) for page in trashed[:_MAX_CANDIDATES])
                 raise DomainError(error.code, f"{title!r} is in the trash", step, candidates) from None
             raise
         return _numbered(db, held, _number_of(version, typed, title))
@@ -99,7 +99,7 @@ def check_certain(db: sqlite3.Connection, typed: str) -> None:
         return
     meant = find_record(db, typed).record
     if not typed.startswith(_BEGINNING) and getattr(meant.body, "title", None) != typed:
-        items = dict.fromkeys((meant.item_id, *(one.record.item_id for one in found[:_MOST_CANDIDATES])))
+        items = dict.fromkeys((meant.item_id, *(one.record.item_id for one in found[:_MAX_CANDIDATES])))
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{typed!r} is both a title and the beginning of an id"
@@ -110,7 +110,7 @@ def check_certain(db: sqlite3.Connection, typed: str) -> None:
         )
 
 
-def _with_title(db: sqlite3.Connection, typed: str, *, trashed: bool = False) -> Held | None:
+def _with_title(db: sqlite3.Connection, typed: str, *, trashed: bool = False) -> StoredRecord | None:
     # Nobody can take the place of a missing item by a title that is its id.
     is_id = without_address(typed).strip().lower().startswith((_BEGINNING, "pkn:"))
     found = [] if is_id else titled(db, " ".join(typed.split()), trashed=trashed)
@@ -121,12 +121,12 @@ def _with_title(db: sqlite3.Connection, typed: str, *, trashed: bool = False) ->
             ErrorCode.AMBIGUOUS,
             f"{len(found)} pages or files have the title {typed!r}",
             "type the reference of one",
-            tuple(_namesake(db, one) for one in found[:_MOST_CANDIDATES]),
+            tuple(_namesake(db, one) for one in found[:_MAX_CANDIDATES]),
         )
     return current_version(db, found[0].record.item_id) if found else None
 
 
-def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
+def _namesake(db: sqlite3.Connection, held: StoredRecord) -> Candidate:
     record = held.record
     audience = record.audience or "public"
     profile = current(db, record.author, "profile")
@@ -139,11 +139,11 @@ def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
     return Candidate(cid_text(record.item_id).removeprefix(_BEGINNING)[:_LISTED_CHARS], label)
 
 
-def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
+def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> StoredRecord:
     reference, version = split_version(typed)
     number = None if version is None else _number_of(version, typed, reference)
     low, high = id_range(reference)
-    found = with_prefix(db, low, high, most=_MOST_CANDIDATES + 1)
+    found = with_prefix(db, low, high, most=_MAX_CANDIDATES + 1)
     if number is None and follow and (replacement := _new_item(db, found, low, high)) is not None:
         return replacement
     retracted = db.execute(
@@ -167,12 +167,12 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
             else _by_title(typed),
         )
     if len(found) > 1:
-        several = f"more than {_MOST_CANDIDATES}" if len(found) > _MOST_CANDIDATES else len(found)
+        several = f"more than {_MAX_CANDIDATES}" if len(found) > _MAX_CANDIDATES else len(found)
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{typed!r} is the beginning of {several} ids",
             "type more of it",
-            tuple(_candidate(db, cid) for cid in found[:_MOST_CANDIDATES]),
+            tuple(_candidate(db, cid) for cid in found[:_MAX_CANDIDATES]),
         )
     held = get(db, found[0])
     if held is None:
@@ -182,7 +182,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     return _unconcealed(db, _newest(db, held)) if number is None else _numbered(db, held, number)
 
 
-def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
+def find_version(db: sqlite3.Connection, held: StoredRecord, typed: str) -> StoredRecord:
     """Find a version of the same item as `held`, by its number or id. Raises DomainError if there is none."""
     number = typed.strip().removeprefix(VERSION_MARK)
     if number.isdecimal():
@@ -197,7 +197,7 @@ def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
     return found
 
 
-def version_before(db: sqlite3.Connection, held: Held) -> Held:
+def version_before(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
     """Return the version that `held` replaces. Raises DomainError if this machine has none."""
     found = (get(db, cid) for cid in held.record.replaces)
     before = next((one for one in found if one is not None), None)
@@ -210,7 +210,7 @@ def version_before(db: sqlite3.Connection, held: Held) -> Held:
     return _unconcealed(db, before)
 
 
-def _unconcealed(db: sqlite3.Connection, held: Held) -> Held:
+def _unconcealed(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
     if is_concealed(db, held):
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
         raise DomainError(
@@ -231,7 +231,7 @@ def _number_of(version: str, typed: str, reference: str) -> int:
     )
 
 
-def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
+def _numbered(db: sqlite3.Connection, held: StoredRecord, number: int) -> StoredRecord:
     if number == 1:
         return _first(db, held)
     item = held.record.item_id
@@ -246,14 +246,14 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
     )
 
 
-def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
+def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> StoredRecord | None:
     if len(found) > 1:
         return None
     new = shown_item_of(db, found[0]) if found else new_item_within(db, low, high)
     return None if new is None else current_version(db, new)
 
 
-def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
+def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
     """Return the current version of the item with an id from `low` to `high`; None unless just one fits."""
     # This works even if the item's first version is gone.
     items = db.execute(
@@ -262,7 +262,7 @@ def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | No
     return current_version(db, Cid(items[0][0])) if len(items) == 1 else None
 
 
-def _first(db: sqlite3.Connection, held: Held) -> Held:
+def _first(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
     first = get(db, held.record.item_id)
     if first is None:
         raise DomainError(
@@ -273,7 +273,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
     return _unconcealed(db, first)
 
 
-def _newest(db: sqlite3.Connection, held: Held) -> Held:
+def _newest(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
     if not held.record.is_item or held.record.item is not None:
         return held
     state = state_of(db, held.record.id)
@@ -297,11 +297,11 @@ def id_range(typed: str) -> tuple[bytes, bytes]:
         )
     if not text.startswith(_BEGINNING):
         text = _BEGINNING + text
-    if len(text) < len(_BEGINNING) + _LEAST_CHARS and len(text) != _CID_CHARS:
+    if len(text) < len(_BEGINNING) + _MIN_PREFIX_CHARS and len(text) != _CID_CHARS:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{typed!r} is not a reference, or it is too short",
-            Notice(f"type {_LEAST_CHARS} or more characters of a reference", _by_title(typed)),
+            Notice(f"type {_MIN_PREFIX_CHARS} or more characters of a reference", _by_title(typed)),
         )
     if len(text) > _CID_CHARS:
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is too long for a reference")
@@ -317,6 +317,6 @@ def _decoded(text: str) -> bytes:
     return b32decode(data + "=" * (-len(data) % 8))[:CID_BYTES]
 
 
-def find_with_state(db: sqlite3.Connection, typed: str) -> tuple[Held, ItemState]:
+def find_with_state(db: sqlite3.Connection, typed: str) -> tuple[StoredRecord, ItemState]:
     held = find_item(db, typed)
     return held, state_of(db, held.record.item_id)

@@ -50,7 +50,7 @@ class PeerHandlers:
             return "not welcome here"
         if (peer.author, peer.device) in self.people.view.removed:
             return REMOVED_BY_OWNER
-        return self.wing.conduct.refusal(peer.device)
+        return self.wing.ban_list.refusal(peer.device)
 
     def is_near(self, author: AuthorId) -> bool:
         return author in self.people.view.neighbours
@@ -113,7 +113,7 @@ class PeerHandlers:
                 yield await self.wing.receipts.answer(connection, message)
             case m.Get() if self.is_near(connection.peer.author):
                 await self.wing.sync.wait_for_proofs(connection)
-                self.wing.receipts.hurry(connection)
+                self.wing.receipts.retry_now(connection)
                 yield await self.wing.blocks.give_small(connection, message)
             case m.Get():
                 # Strangers get blocks over HTTP only, where they share a budget.
@@ -136,11 +136,11 @@ class PeerHandlers:
 
     async def block(self, connection: Connection, cid: Cid) -> bytes | None:
         await self.wing.sync.wait_for_proofs(connection)
-        self.wing.receipts.hurry(connection)
+        self.wing.receipts.retry_now(connection)
         return await self.wing.blocks.give(connection, cid)
 
     def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
-        self.wing.conduct.note(peer, end.reason)
+        self.wing.ban_list.note(peer, end.reason)
 
     def ended(self, connection: Connection) -> None:
         refused = connection.ended is not None and is_refusal(connection.ended.code)

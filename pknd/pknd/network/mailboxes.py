@@ -12,7 +12,7 @@ from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.mailboxes import TEAMS_ONLY, GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
 from pknd.social.trust.audiences import circle_label, find_circle
 from pknd.storage.keys.logins import Login
 from pknd.storage.store.social.mailboxes import saved_mailboxes
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 class Mailboxes:
     """The methods that change something raise DomainError."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: MailboxDependencies) -> None:
         self._around = around
         self._service: MailboxService | None = None
 
@@ -120,9 +120,9 @@ class Mailboxes:
         """Tell whether a round is in progress that may bring more records."""
         return self._service is not None and any(box.is_reading for box in self._service.boxes)
 
-    def hurry(self) -> None:
+    def retry_now(self) -> None:
         for box in self._service.boxes if self._service else ():
-            box.hurry()
+            box.retry_now()
 
     async def flush(self, circle: str | None = None) -> None:
         """Run a round now, for one circle or all, and wait some seconds for it."""
@@ -139,6 +139,6 @@ class Mailboxes:
 
     async def _loaded(self) -> MailboxService:
         module = await asyncio.to_thread(import_module, "pknd.network.mailbox.service")
-        make: Callable[[Surroundings], MailboxService] = module.MailboxService
+        make: Callable[[MailboxDependencies], MailboxService] = module.MailboxService
         self._service = self._service or make(self._around)
         return self._service

@@ -45,8 +45,8 @@ SPARE_BYTES = 4 * 1024 * 1024
 """Left free on the volume: SQLite's log and other programs need some."""
 _BATCH = 500
 """Records or items that one transaction takes out: publishing does not wait for more."""
-_MOST_BATCHES = 1000
-_MOST_HALVINGS = 4
+_MAX_BATCHES = 1000
+_MAX_HALVINGS = 4
 """In one upkeep. The index frees its pages later, so more could delete too much."""
 _FULL_SHARE = 0.9
 """From this share of the ceiling on nothing is fetched unasked."""
@@ -189,7 +189,7 @@ class Retention:
             return 0
         # Contents of former colleagues and friends go last: their authors no longer give them out.
         me, distances = self._env.keys.author, self._distances() | dict.fromkeys(self._people.view.former, 0)
-        for _ in range(_MOST_BATCHES):
+        for _ in range(_MAX_BATCHES):
             freed = await self._env.store.write(
                 partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH)
             )
@@ -222,7 +222,7 @@ class Retention:
                 )
             if (await self._usage()).others + size <= self._max_disk():
                 return
-        for _ in range(_MOST_HALVINGS):
+        for _ in range(_MAX_HALVINGS):
             halved = await self._env.store.write(self._halve_largest_writer)
             if not halved or (await self._usage()).others + size <= self._max_disk():
                 return
@@ -237,7 +237,7 @@ class Retention:
 
     async def _in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:
         done = 0
-        for _ in range(_MOST_BATCHES):
+        for _ in range(_MAX_BATCHES):
             step = await self._env.store.write(work)
             done += step
             if step == 0:

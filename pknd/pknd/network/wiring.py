@@ -37,13 +37,13 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joining, PersonAcceptance
 from pknd.network.invitations.leaving import SeatRequests
 from pknd.network.invitations.service import InvitationDesk
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailboxes import Mailboxes
+from pknd.network.peers.ban_list import BanList
 from pknd.network.peers.clocks import Clocks
-from pknd.network.peers.conduct import Conduct
 from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.lookout import Lookout
 from pknd.network.peers.mdns import LocalDiscovery, discovery_addresses
 from pknd.network.peers.network_watch import POLL_SECONDS, NetworkWatch
 from pknd.network.peers.redating import Redating
@@ -54,7 +54,7 @@ from pknd.network.reach.report import ReachReport
 from pknd.network.reach.service import Reach
 from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
-from pknd.network.sync.intake import Taken
+from pknd.network.sync.intake import IngestResult
 from pknd.network.sync.leads import LeadKeeper
 from pknd.network.sync.service import Sync
 from pknd.social.circles.roles import Roles
@@ -69,14 +69,14 @@ from pknd.storage.store.social.people import device_record
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
-_MOST_LEFTOVERS = 16
+_DISCARDS_PER_COLLECTION = 16
 """Ended connections and mDNS engines. Their buffers lie in cycles, which an idle daemon seldom collects."""
 
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     """Make the wing and load its state. It does not listen yet."""
     network = NetworkWing(storage, social, await _channel(storage))
-    await network.conduct.load()
+    await network.ban_list.load()
     await network.sync.start()
     await network.choose_neighbours()
     await network.mailboxes.load()
@@ -91,7 +91,7 @@ class NetworkWing:
         self._leftovers = 0
         self.late_writes = Tasks(_write_failed)
         """Short writes that nobody waits for. The store finishes them before it closes."""
-        self.conduct = Conduct(env, self.late_writes.begin)
+        self.ban_list = BanList(env, self.late_writes.begin)
         self.clocks = Clocks(env, people, channel)
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.leads = LeadKeeper(env, people, sync)
@@ -110,7 +110,7 @@ class NetworkWing:
             env.keys.device,
             channel,
             clock=env.monotonic,
-            chance=env.chance,
+            random=env.random,
             known=candidates.devices,
             describe=candidates.describe,
             shuns=lambda key: self._hiding.shuts_out(candidates.author(key)),
@@ -121,7 +121,7 @@ class NetworkWing:
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
         channel.is_denied = self.discovery.probe_denial
-        self._lookout = lookout = Lookout(env.monotonic)
+        self._discovery_timer = discovery_timer = DiscoveryTimer(env.monotonic)
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
         self.directory: PeerDirectory = PeerDirectory(
             env,
@@ -132,7 +132,7 @@ class NetworkWing:
             dialer,
             self.discovery,
             candidates,
-            lookout,
+            discovery_timer,
             reachability=ReachReport(config, people, channel, reach, self.port_mapper, self.discovery),
             meeting_problem=reach.meetings.problem,
         )
@@ -158,7 +158,7 @@ class NetworkWing:
             self.introducers,
             self.port_mapper,
             self._compare,
-            lookout,
+            discovery_timer,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
         self.caught_up_with_devices = partial(
@@ -172,13 +172,15 @@ class NetworkWing:
         self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
         self._last_reach = config.config.reach
-        self._uses_mdns, self._discovering = config.config.mdns, asyncio.Lock()
+        self._uses_mdns, self._discovery_lock = config.config.mdns, asyncio.Lock()
         ways = {Kind.PERSON: PersonAcceptance(people)}
-        self.joining = Joining(env, people, channel, self.introducers, changes, ways, self.directory, lookout)
+        self.joining = Joining(
+            env, people, channel, self.introducers, changes, ways, self.directory, discovery_timer
+        )
         self.seats = SeatRequests(env, channel)
         self.joins = Joins(env, people, self.joining)
         self.mailboxes = Mailboxes(
-            Surroundings(
+            MailboxDependencies(
                 env,
                 storage.home.keys,
                 lambda: config.config,
@@ -198,7 +200,7 @@ class NetworkWing:
             people,
             compare=self._compare,
             tell_admins=self.seats.tell,
-            ask_for_copies=self.receipts.hurry,
+            ask_for_copies=self.receipts.retry_now,
             take_unread=self.mailboxes.take_unread,
             clock_warnings=self.clocks.refusals,
         )
@@ -224,7 +226,7 @@ class NetworkWing:
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "redate": self.redating.run,
-            "lookout": partial(lookout.run, self._search, self._expects_guests),
+            "lookout": partial(discovery_timer.run, self._search, self._expects_guests),
             "listen": self._await_address,
             "watch": self._watch,
             "maintain": self._keep_maintaining,
@@ -256,7 +258,7 @@ class NetworkWing:
 
     def note_leftover(self) -> None:
         self._leftovers += 1
-        if self._leftovers % _MOST_LEFTOVERS == 0:
+        if self._leftovers % _DISCARDS_PER_COLLECTION == 0:
             asyncio.get_running_loop().run_in_executor(None, release_free_memory)
 
     async def maintain(self) -> None:
@@ -284,9 +286,9 @@ class NetworkWing:
 
     def _search(self) -> None:
         self.discovery.ask(self.dialer.settled_instances())
-        if self._lookout.is_waiting:
-            self.dialer.hurry()
-        self.joining.hurry()
+        if self._discovery_timer.is_waiting:
+            self.dialer.retry_now()
+        self.joining.retry_unanswered()
 
     async def _expects_guests(self) -> bool:
         """Tell whether an invitation is open, on either side. An inviter can only search by mDNS."""
@@ -321,18 +323,18 @@ class NetworkWing:
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.channel.check_all()
         self.port_mapper.look_again()
-        self._lookout.renew()
+        self._discovery_timer.renew()
         self.dialer.retry_all(has_moved=True)
         self.joining.retry_all()
         await self._discover()
-        self.mailboxes.hurry()
+        self.mailboxes.retry_now()
         await self.reach.network_changed()
 
     async def _discover(self) -> None:
         """Begin to look for peers by mDNS, or do so afresh. Without mDNS, only note the network."""
         if self.channel.absent:
             return
-        async with self._discovering:
+        async with self._discovery_lock:
             config = self._config.config
             if self._uses_mdns:
                 await self.discovery.restart(
@@ -350,7 +352,7 @@ class NetworkWing:
             if is_due and self._hiding.shuts_out(connection.peer.author):
                 await connection.close(CloseCode.BLOCKED, HIDDEN)
 
-    async def _received(self, taken: Taken, _: object) -> None:
+    async def _received(self, taken: IngestResult, _: object) -> None:
         self.fetcher.records_came(taken.added)
         if await self._social.recovery.arrived(taken.added):
             await self._social.people.changed.tell()
@@ -359,7 +361,7 @@ class NetworkWing:
         await self.sync.people_changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
-        self._lookout.wake.set()  # Another admin may have made a link.
+        self._discovery_timer.wake.set()  # Another admin may have made a link.
         await self.choose_neighbours()
         await self._close_strangers(dialled_too=False)
         await self.reach.consent_changed()

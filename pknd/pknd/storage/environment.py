@@ -21,6 +21,6 @@ class Environment:
     monotonic: Callable[[], float]
     random_bytes: Callable[[int], bytes]
 
-    def chance(self) -> float:
+    def random(self) -> float:
         """Draw a number from 0 up to 1."""
         return int.from_bytes(self.random_bytes(6)) / 2**48

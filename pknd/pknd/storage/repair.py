@@ -55,7 +55,7 @@ from pknd.storage.store.social.circles import end_epoch
 from pknd.storage.store.social.recovery import begin_recovery, put_back_state, recovery_progress
 from pknd.storage.store.store import BLOCKS_NAME
 
-_MOST_TOLD = 1000
+_MAX_LISTED_LOSSES = 1000
 """Titles and files that are listed."""
 _INTERRUPTED = "a repair was interrupted"
 
@@ -189,8 +189,8 @@ def _fill(
         ).fetchall()
         # Else they would count as imported.
         target.executemany("DELETE FROM source WHERE path = ?", lost)
-    found.sources = [os.fsdecode(path) for (path,) in lost[:_MOST_TOLD]]
-    found.texts = _texts_lost(target, me)[:_MOST_TOLD]
+    found.sources = [os.fsdecode(path) for (path,) in lost[:_MAX_LISTED_LOSSES]]
+    found.texts = _texts_lost(target, me)[:_MAX_LISTED_LOSSES]
     found.items = counts(target).items
 
 

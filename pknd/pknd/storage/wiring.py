@@ -7,7 +7,7 @@ import shutil
 
 from pkn_protocol.amounts import size
 from pkn_protocol.control.status import Alert
-from pkn_system.home import LEAST_FREE_BYTES, MOVE_HOME, network_drive_warning
+from pkn_system.home import MIN_FREE_BYTES, MOVE_HOME, network_drive_warning
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop
 from pknd.storage.backup.nightly import NightlyBackups
@@ -33,7 +33,7 @@ class StorageWing:
     async def disk_alerts(self) -> list[Alert]:
         free = (await asyncio.to_thread(shutil.disk_usage, self.env.home)).free
         text = f"only {size(free)} are free in {self.env.home}; on a full disk nothing is saved or received"
-        alerts = [Alert("disk", text, "delete something on this volume")] if free < LEAST_FREE_BYTES else []
+        alerts = [Alert("disk", text, "delete something on this volume")] if free < MIN_FREE_BYTES else []
         if warning := await asyncio.to_thread(network_drive_warning, self.env.home):
             alerts.append(Alert("network-drive", warning, MOVE_HOME))
         return alerts

@@ -14,7 +14,7 @@ from dataclasses import field
 from enum import Enum, auto
 from typing import Generic, TypeVar
 
-from pkn_protocol.channel.messages import MOST_HAVE
+from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.values import dataclass, value_class
@@ -306,7 +306,7 @@ class Schedule(Generic[Source]):
                 continue
             if len(state.has) >= self._rules.low_water and not self._is_unknown(state, head, now):
                 continue
-            unknown = [cid for cid in self._wanted if self._is_unknown(state, cid, now)][:MOST_HAVE]
+            unknown = [cid for cid in self._wanted if self._is_unknown(state, cid, now)][:MAX_IDS_PER_REQUEST]
             if unknown:
                 state.asked = True
                 yield AskHolder(source, tuple(unknown))

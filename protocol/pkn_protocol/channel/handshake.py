@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from hashlib import sha256
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.codec import encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode, OtherDevice
 from pkn_protocol.channel.messages import Close, Envelope, Hello, Message, Proof, Welcome
@@ -26,7 +27,7 @@ from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import Ed25519Key, is_valid_public_key, verify
 from pkn_protocol.values import value_class
 
-LEAST_VERSION = 2
+MIN_VERSION = 2
 GREATEST_VERSION = 2
 _DOMAIN = b"pkn channel v1\n"
 CLIENT = b"client"
@@ -44,7 +45,7 @@ class Local:
     agent: str
     certificate: bytes
     port: int
-    least_version: int = LEAST_VERSION
+    least_version: int = MIN_VERSION
     greatest_version: int = GREATEST_VERSION
 
     def hello(self, nonce: bytes) -> Hello:
@@ -283,3 +284,6 @@ def _code(code: int) -> CloseCode:
         return CloseCode(code)
     except ValueError:
         return CloseCode.BAD_MESSAGE
+
+
+add_aliases(globals())

@@ -9,38 +9,39 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.live.batches import Batch, Start
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 from pkn_protocol.values import value_class
 
-MOST_FETCHED = 256
-MOST_PARTS = 4096
+MAX_FETCHED_RECORDS = 256
+MAX_PARTS = 4096
 """Groups, asks or parts in one message of a comparison."""
-MOST_PERIODS = 256
+MAX_PERIODS = 256
 """Of one group; rows of more periods make several groups."""
-MOST_DATA_BYTES = 256 * 1024
+MAX_DATA_BYTES = 256 * 1024
 """Data in one message of a comparison; with what names it the message stays within its limit."""
-MOST_RECORD_BYTES = 224 * 1024
+MAX_RECORD_BYTES = 224 * 1024
 """Blocks in one `records`, `push` or `blocks`; with the envelope they stay within its limit."""
-MOST_ANNOUNCED = 2048
+MAX_ANNOUNCED_IDS = 2048
 """Short ids in one `announce`: 16 KiB."""
-MOST_ANNOUNCED_AUTHORS = 256
-MOST_HOPS = 255
+MAX_ANNOUNCED_AUTHORS = 256
+MAX_HOPS = 255
 ROOT_BYTES = 16
-MOST_HAVE = 256
+MAX_IDS_PER_REQUEST = 256
 SMALL_BLOCK_BYTES = 64 * 1024
 """A larger block travels over HTTP only."""
-MOST_HITS = 200
-MOST_TERMS = 64
-MOST_PROOFS = 4096
-MOST_SEEN = 512
-MOST_WANTED = 16_384
-MOST_SOUGHT = 1024
-MOST_GUESTS = 64
-MOST_PRESENT = 64
-MOST_COLLEAGUES = 16
-MOST_LISTENERS = 6
-MOST_WAIT_MS = 2000
+MAX_HITS = 200
+MAX_TERMS = 64
+MAX_PROOFS = 4096
+MAX_SEEN_DEVICES = 512
+MAX_WANTED_AUTHORS = 16_384
+MAX_LOOKUP_HASHES = 1024
+MAX_GUESTS = 64
+MAX_PRESENT_CONTACTS = 64
+MAX_COLLEAGUES = 16
+MAX_LISTENERS = 6
+MAX_WAIT_MS = 2000
 PASSAGE_BYTES = 1024
 REASON_BYTES = 256
 
@@ -277,7 +278,7 @@ class ShortIds:
     shorts: tuple[ShortId, ...]
 
 
-MOST_STEPS = 3
+MAX_THROUGH_STEPS = 3
 """Connections over which an item is fetched. A query's two hops find what a third person wrote."""
 
 
@@ -289,7 +290,7 @@ class Through:
     """
 
     item: Cid
-    steps: int = MOST_STEPS
+    steps: int = MAX_THROUGH_STEPS
     content: bool = False
     whole: bool = False
 
@@ -847,3 +848,6 @@ class Envelope:
     message: Message
     request: int | None = None
     reply: int | None = None
+
+
+add_aliases(globals())

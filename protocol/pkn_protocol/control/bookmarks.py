@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.values import dataclass
 
-MOST_BOOKMARKS = 10_000
+MAX_BOOKMARKS = 10_000
 """Addresses in one reply."""
 
 
@@ -19,7 +20,7 @@ class BookmarkFilter:
     tags: tuple[str, ...] = ()
     author: str | None = None
     popular: bool = False
-    limit: int = between(1, MOST_BOOKMARKS, 20)
+    limit: int = between(1, MAX_BOOKMARKS, 20)
     offset: int = between(0, 2**32, 0)
 
 
@@ -58,3 +59,5 @@ class Bookmarks:
 
 
 BOOKMARKS = Route("GET /v1/bookmarks", BookmarkFilter, Bookmarks, "List bookmarks by address")
+
+add_aliases(globals())

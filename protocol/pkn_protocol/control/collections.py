@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.work import Work
-from pkn_protocol.records.paths import MOST_LEVELS, TOP
+from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
 from pkn_protocol.values import dataclass
 
 
@@ -19,7 +19,7 @@ class TreeRequest:
     circle: str | None = None
     author: str | None = None
     folder: str = TOP
-    depth: int = between(1, MOST_LEVELS + 1, MOST_LEVELS + 1)
+    depth: int = between(1, MAX_FOLDER_DEPTH + 1, MAX_FOLDER_DEPTH + 1)
     limit: int = between(1, 1_000_000, 1_000)
     tags: tuple[str, ...] = ()
     kind: Kind | None = None

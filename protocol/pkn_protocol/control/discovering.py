@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import Suggestion
 from pkn_protocol.control.routes import Route, between
@@ -9,9 +10,9 @@ from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.values import dataclass
 
 DEFAULT_EXPERTS = 10
-MOST_EXPERTS = 100
+MAX_EXPERTS = 100
 DEFAULT_RELATED = 5
-MOST_RELATED = 100
+MAX_RELATED = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +21,7 @@ class WhoRequest:
     count. With `audience`, only its readers are listed."""
 
     query: str
-    limit: int = between(1, MOST_EXPERTS, DEFAULT_EXPERTS)
+    limit: int = between(1, MAX_EXPERTS, DEFAULT_EXPERTS)
     private: bool = True
     audience: str | None = None
     question: bool = False
@@ -67,7 +68,7 @@ class Related:
 
 @dataclass(frozen=True, slots=True)
 class RelatedFilter:
-    limit: int = between(1, MOST_RELATED, DEFAULT_RELATED)
+    limit: int = between(1, MAX_RELATED, DEFAULT_RELATED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,3 +80,5 @@ class SolvedRequest:
 SOLVED_LIKE = Route("POST /v1/solved", SolvedRequest, Related, "Find solved questions like a new one")
 WHO = Route("POST /v1/who", WhoRequest, Experts, "Find people who wrote on a subject")
 RELATED = Route("GET /v1/items/{item}/related", RelatedFilter, Related, "List similar items")
+
+add_aliases(globals())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.work import (
     FailedFile,
@@ -16,8 +17,8 @@ from pkn_protocol.values import dataclass
 
 DEFAULT_REST_S = 60.0
 """Editors save while people think. Within a minute most people have finished the line."""
-MOST_REST_S = 86_400.0
-MOST_FOLDERS = 100
+MAX_REST_S = 86_400.0
+MAX_FOLDERS = 100
 
 WATCHED = "watched"
 SCANNED = "scanned"
@@ -104,3 +105,5 @@ SHARE_KEPT = Work(
     "POST /v1/folders/share", ShareKeptRequest, ImportSummary, "Share files that wait for a yes"
 )
 UNFOLLOW = Route("DELETE /v1/folders", UnfollowRequest, FollowedFolder, "Stop following a folder")
+
+add_aliases(globals())

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import field, replace
 from enum import StrEnum
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.deliveries import Undelivered
@@ -20,13 +21,13 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.control.work import RETRACTED, AttachmentOutcome, FormerReader, Work
 from pkn_protocol.values import dataclass
 
-MOST_COPIED_BYTES = 64 * 1024 * 1024
-MOST_RATINGS_BY = 100
+MAX_COPIED_BYTES = 64 * 1024 * 1024
+MAX_RATINGS_BY = 100
 """Single ratings in a reply; `mean` and `count` are of all."""
-MOST_WAIT_MS = 600_000
+MAX_WAIT_MS = 600_000
 PAGE_LENGTH = 50
 """Versions, comments or backlinks on one page."""
-MOST_PAGES = 1_000_000
+MAX_PAGES = 1_000_000
 DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION, NOT_AT_ALL = "direct", "through-author", "suggest", "none"
 
 
@@ -35,7 +36,7 @@ class PublishRequest:
     """Exactly one of `path` (absolute), `text` and `url` (a bookmark; `text` may go with it as a note).
 
     `secret`: also what holds keys or passwords, which is refused otherwise unless it is private. `copy`: keep
-    the content of `path` here, so that the file need not stay; MOST_COPIED_BYTES at most. `keep_metadata`: a
+    the content of `path` here, so that the file need not stay; MAX_COPIED_BYTES at most. `keep_metadata`: a
     picture or a film keeps what its camera wrote into it, the place among it, also for others. `fetch`: read
     the page of a bookmark, for its title, an excerpt and its words. `widen`: the user's yes to more readers
     than it had. If it is null, `secret` counts as that yes.
@@ -184,7 +185,7 @@ class RatingBy:
 @dataclass(frozen=True, slots=True)
 class Ratings:
     """Ratings by the user and people within the horizon. `mean` of 1 to 5; null without ratings. `by` has the
-    newest, at most MOST_RATINGS_BY."""
+    newest, at most MAX_RATINGS_BY."""
 
     mean: float | None
     count: int
@@ -491,7 +492,7 @@ class History:
 class HistoryOptions:
     """`page` 1 has the newest 50 versions, and 2 those before. Page 0 has all."""
 
-    page: int = between(0, MOST_PAGES, 0)
+    page: int = between(0, MAX_PAGES, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -528,8 +529,8 @@ class ShowOptions:
 
     fetch: bool = True
     hidden: bool = True
-    timeout_ms: int = between(1, MOST_WAIT_MS, 5_000)
-    page: int = between(0, MOST_PAGES, 0)
+    timeout_ms: int = between(1, MAX_WAIT_MS, 5_000)
+    page: int = between(0, MAX_PAGES, 0)
     trash: bool = False
 
 
@@ -537,7 +538,7 @@ class ShowOptions:
 class Wait:
     """Time for getting a content from peers."""
 
-    timeout_ms: int = between(1, MOST_WAIT_MS, 30_000)
+    timeout_ms: int = between(1, MAX_WAIT_MS, 30_000)
 
 
 @dataclass(frozen=True, slots=True)
@@ -562,3 +563,5 @@ RETRACT = Route(
     parameters=RetractOptions,
 )
 TAGS = Route("GET /v1/tags", TagFilter, Tags, "List tags")
+
+add_aliases(globals())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.referrals import Passing
@@ -15,10 +16,10 @@ from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.values import dataclass
 
 DEFAULT_LINES = 100
-MOST_LINES = 1_000
-MOST_WATCHES = 100
+MAX_LINES = 1_000
+MAX_WATCHES = 100
 """Saved questions: each is looked at for whatever comes."""
-MOST_WATCHED = 500
+MAX_WATCHED = 500
 """Watched pages and folders: all are read whenever records come."""
 WATCH_NAME_CHARS = 64
 REMARK_ACTS = {
@@ -353,7 +354,7 @@ class Watches:
     """In the order in which they were saved; at most `most`. `watched` are the pages and folders."""
 
     watches: tuple[Watch, ...]
-    most: int = MOST_WATCHES
+    most: int = MAX_WATCHES
     watched: tuple[Watched, ...] = ()
 
 
@@ -369,7 +370,7 @@ class WatchMatch(ItemSummary):
 class NewsFilter:
     """`seen`: list the history of news that were read instead, the latest first."""
 
-    limit: int = between(1, MOST_LINES, DEFAULT_LINES)
+    limit: int = between(1, MAX_LINES, DEFAULT_LINES)
     bundle: bool = True
     circle: str | None = None
     seen: bool = False
@@ -392,3 +393,5 @@ SAVE_WATCH = Route("PUT /v1/watches/{name}", WatchRequest, Watch, "Save a questi
 REMOVE_WATCH = Route("DELETE /v1/watches/{name}", NOTHING, Watch, "Remove a saved question")
 BEGIN_WATCHING = Route("POST /v1/watched", WatchedRequest, Watched, "Watch a page or folder")
 END_WATCHING = Route("POST /v1/watched/remove", WatchedRequest, Watched, "Stop watching a page or folder")
+
+add_aliases(globals())

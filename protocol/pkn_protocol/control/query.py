@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from enum import StrEnum
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Stream, between
@@ -13,11 +14,11 @@ from pkn_protocol.control.summaries import ItemSummary, ParentNote
 from pkn_protocol.values import dataclass
 
 DEFAULT_HITS = 10
-MOST_HITS = 200
+MAX_HITS = 200
 DEFAULT_TIMEOUT_MS = 5_000
 ENOUGH_MS = 2_000
 """With the default timeout, a query that has results waits no longer."""
-MOST_TIMEOUT_MS = 60_000
+MAX_TIMEOUT_MS = 60_000
 
 
 class Scope(StrEnum):
@@ -42,11 +43,11 @@ class QueryRequest:
     author: str | None = None
     kind: Kind | None = None
     since: int | None = None
-    limit: int = between(1, MOST_HITS, DEFAULT_HITS)
+    limit: int = between(1, MAX_HITS, DEFAULT_HITS)
     scope: Scope = Scope.HORIZON
     explain: bool = False
     each: bool = False
-    timeout_ms: int = between(1, MOST_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
+    timeout_ms: int = between(1, MAX_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
     circle: str | None = None
     as_typed: bool = False
     words_only: bool = False
@@ -71,7 +72,7 @@ class Mark:
     end: int
 
 
-MOST_VARIANTS = 50
+MAX_VARIANTS = 50
 """A text that was copied a thousand times makes no answer of megabytes."""
 
 
@@ -83,7 +84,7 @@ class Variant(ItemSummary):
     likeness: str
 
 
-MOST_FOUND_COMMENTS = 3
+MAX_FOUND_COMMENTS = 3
 """Comments that are shown with a hit."""
 
 
@@ -100,8 +101,8 @@ class Hit(ItemSummary):
     """`explain` holds the factors of the score by name, when asked for; their product is the score.
     `confirmed`: the phrases that were asked for are in its text, title or excerpt, as was seen here or as
     somebody says who holds it; otherwise only their words are known to be in it. `variants` are other matches
-    that are the same text, best first, MOST_VARIANTS at most. `remarks` are comments on it that match, by the
-    user and people within the horizon, best first, MOST_FOUND_COMMENTS at most.
+    that are the same text, best first, MAX_VARIANTS at most. `remarks` are comments on it that match, by the
+    user and people within the horizon, best first, MAX_FOUND_COMMENTS at most.
 
     `by_meaning`: it has no word of the query. `text_parts` comes with `explain` where meaning counts: `words`
     and `meaning`, whose sum is the factor `text`. `section` is the heading above the passage. `fragment`,
@@ -232,3 +233,5 @@ def _few(names: tuple[str, ...]) -> str:
 
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}
 QUERY = Stream("POST /v1/query", QueryRequest, QueryResult, "Search the disk, then ask peers", _EVENTS)
+
+add_aliases(globals())

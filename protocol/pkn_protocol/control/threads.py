@@ -6,10 +6,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.items import Comment
 from pkn_protocol.control.verdicts import Verdict, mark_note
 
-MOST_VOUCHED = 3
+MAX_VOUCHED = 3
 """Comments that are shown at first of all who are near only because others vouched for them.
 
 One person may use many names, and several friends may have vouched for them.
@@ -69,7 +70,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
         else:
             through.add(comment.voucher)
             shown.add(comment.id)
-    shown.update(further[: max(0, MOST_VOUCHED - len(through))])
+    shown.update(further[: max(0, MAX_VOUCHED - len(through))])
     return shown
 
 
@@ -104,3 +105,6 @@ def without_decisions(comments: Sequence[Comment]) -> list[Comment]:
     decisions = {one.suggestion.decision for one in comments if one.suggestion is not None}
     decisions -= {one.reply_to for one in comments}
     return [one for one in comments if one.id not in decisions]
+
+
+add_aliases(globals())

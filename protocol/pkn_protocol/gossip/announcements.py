@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from pkn_protocol.channel.messages import (
-    MOST_ANNOUNCED,
-    MOST_ANNOUNCED_AUTHORS,
-    MOST_FETCHED,
-    MOST_HOPS,
-    MOST_RECORD_BYTES,
+    MAX_ANNOUNCED_AUTHORS,
+    MAX_ANNOUNCED_IDS,
+    MAX_FETCHED_RECORDS,
+    MAX_HOPS,
+    MAX_RECORD_BYTES,
 )
 from pkn_protocol.gossip.effects import CompareDue, Effect, Fresh, Interests, Names, SendAnnounce, SendPush
 from pkn_protocol.gossip.history import History, Name
@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 
 def next_hop(hops: int | None) -> int:
     """Return the hop count to send, or 0 if it is unknown."""
-    return 0 if hops is None else min(hops + 1, MOST_HOPS)
+    return 0 if hops is None else min(hops + 1, MAX_HOPS)
 
 
 class Parcels:
@@ -42,7 +42,7 @@ class Parcels:
             part: list[Cid] = []
             size = 0
             for fresh in records:
-                if part and (size + fresh.size > MOST_RECORD_BYTES or len(part) >= MOST_FETCHED):
+                if part and (size + fresh.size > MAX_RECORD_BYTES or len(part) >= MAX_FETCHED_RECORDS):
                     yield SendPush(device, author, tuple(part), hops)
                     part, size = [], 0
                 part.append(fresh.id)
@@ -57,9 +57,9 @@ def announce_messages(
     lists: list[Names] = []
     count = 0
     for (author, hops), shorts in found.items():
-        for at in range(0, len(shorts), MOST_ANNOUNCED):
-            part = tuple(shorts[at : at + MOST_ANNOUNCED])
-            if lists and (count + len(part) > MOST_ANNOUNCED or len(lists) >= MOST_ANNOUNCED_AUTHORS):
+        for at in range(0, len(shorts), MAX_ANNOUNCED_IDS):
+            part = tuple(shorts[at : at + MAX_ANNOUNCED_IDS])
+            if lists and (count + len(part) > MAX_ANNOUNCED_IDS or len(lists) >= MAX_ANNOUNCED_AUTHORS):
                 yield SendAnnounce(device, tuple(lists))
                 lists, count = [], 0
             lists.append(Names(author, part, hops))
@@ -82,7 +82,7 @@ class Announcements:
         self._neighbours = neighbours
         self._history = history
         self._interests = interests
-        self._chance = chance
+        self._random = chance
         self._limits = limits
 
     def next_due(self) -> int | None:
@@ -104,7 +104,7 @@ class Announcements:
         few = [n for n in others if n.device in chosen]
         others = [n for n in others if n.device not in chosen]
         while others and len(few) < self._limits.lazy:
-            few.append(others.pop(int(self._chance() * len(others))))
+            few.append(others.pop(int(self._random() * len(others))))
             chosen.add(few[-1].device)
         return told + few
 
@@ -130,7 +130,7 @@ class Announcements:
         if neighbour.is_new(now) or is_awaited:
             neighbour.flush_at = now
         elif neighbour.flush_at is None:
-            neighbour.flush_at = now + int(self._limits.announce_after * (1 + self._chance()))
+            neighbour.flush_at = now + int(self._limits.announce_after * (1 + self._random()))
 
     def _flush(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
         found: dict[tuple[AuthorId, int], list[ShortId]] = {}

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import field
 from heapq import heapify, heappop, heappush
 
-from pkn_protocol.channel.messages import MOST_FETCHED, Tree
+from pkn_protocol.channel.messages import MAX_FETCHED_RECORDS, Tree
 from pkn_protocol.gossip.effects import Charge, Effect, SendGraft
 from pkn_protocol.gossip.history import History, Name
 from pkn_protocol.gossip.limits import BroadcastLimits
@@ -178,13 +178,13 @@ class Grafts:
         self._history = history
         self._missing = missing
         self._trees = trees
-        self._chance = chance
+        self._random = chance
         self._limits = limits
         self._patience: float = limits.patience
 
     def wait(self) -> int:
         """Return how long to wait for the tree to deliver an announced record."""
-        return int(self._patience * (1 + self._chance()))
+        return int(self._patience * (1 + self._random()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
         """Repair the tree for records that arrived only outside it."""
@@ -221,8 +221,8 @@ class Grafts:
                     for short in shorts:
                         self._missing.asked_beside(Name(author, short), device)
                 effects += (
-                    SendGraft(device, author, tuple(shorts[at : at + MOST_FETCHED]), tree)
-                    for at in range(0, len(shorts), MOST_FETCHED)
+                    SendGraft(device, author, tuple(shorts[at : at + MAX_FETCHED_RECORDS]), tree)
+                    for at in range(0, len(shorts), MAX_FETCHED_RECORDS)
                 )
         for device, names in due.in_vain.items():
             neighbour = self._neighbours.get(device)

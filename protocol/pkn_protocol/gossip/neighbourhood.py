@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from itertools import chain
 from typing import Generic, TypeVar
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
@@ -22,7 +23,7 @@ HOLDERS = 2
 SECTION_NEIGHBOURS = 4
 """Neighbours sought in each section. Only its members carry its records, and in a large team they seldom meet
 by chance. A split then needs two groups of five that never picked each other."""
-AUTHORS_AN_EXCHANGE, MOST_STRETCH = 16, 32
+AUTHORS_AN_EXCHANGE, MAX_STRETCH = 16, 32
 """Exchanges are rarer among more authors, up to so many times. A new connection costs bytes for each author,
 and one exchange by anybody heals a partition."""
 
@@ -65,7 +66,7 @@ class Neighbourhood(Generic[Key]):
 
     def __init__(self, *, chance: Callable[[], float], limits: ViewLimits | None = None) -> None:
         self.limits = limits or ViewLimits()
-        self._chance = chance
+        self._random = chance
         self._wanted: frozenset[AuthorId] = frozenset()
         self._neighbours: dict[Key, NeighbourCandidate[Key]] = {}
         self._exchanges: tuple[float, float] | None = None
@@ -127,9 +128,9 @@ class Neighbourhood(Generic[Key]):
     def next_exchanges(self, now: float) -> tuple[float, float]:
         """Return the times of the next exchange, with and without a missing wanted author."""
         if self._exchanges is None:
-            limits, stretch = self.limits, min(len(self._wanted) / AUTHORS_AN_EXCHANGE, MOST_STRETCH)
+            limits, stretch = self.limits, min(len(self._wanted) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
             # By chance, so that some are early when all have started together.
-            every = limits.exchange_every * (1 + 2 * (stretch - 1) * self._chance() if stretch > 1 else 1)
+            every = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
             self._exchanges = now + min(limits.exchange_when_lacking, every), now + every
         return self._exchanges
 
@@ -157,7 +158,7 @@ class Neighbourhood(Generic[Key]):
             return max(is_untold, *(SECTION_NEIGHBOURS - counts[name] for name in one.sections))
 
         while len(chosen) < room and (members := [one for one in members if need(one) > 0]):
-            best = max(members, key=lambda one: (need(one), self._chance()))
+            best = max(members, key=lambda one: (need(one), self._random()))
             members.remove(best)
             chosen.append(best.key)
             counts.update(best.sections)
@@ -166,14 +167,14 @@ class Neighbourhood(Generic[Key]):
     def _exchanged(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
         """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
         missing = self._wanted.difference(*(c.holds for c in self._neighbours.values()))
-        gains = [(len(c.holds & missing), self._chance(), c.key) for c in ready]
+        gains = [(len(c.holds & missing), self._random(), c.key) for c in ready]
         gain, _, best = max(gains, key=lambda entry: entry[:2])
         early, late = self.next_exchanges(now)
         if now < (early if gain else late):
             return None
         self._exchanges = None
         self.next_exchanges(now)
-        return best if gain else ready[int(self._chance() * len(ready))].key
+        return best if gain else ready[int(self._random() * len(ready))].key
 
     def _pick(
         self, ready: list[NeighbourCandidate[Key]], under_way: Iterable[NeighbourCandidate[Key]], room: int
@@ -198,15 +199,15 @@ class Neighbourhood(Generic[Key]):
     ) -> NeighbourCandidate[Key]:
         friends = [candidate for candidate in ready if candidate.trusted]
         if friends and trusted < self.limits.target // 4:
-            return friends[int(self._chance() * len(friends))]
+            return friends[int(self._random() * len(friends))]
         if taken < self.limits.target // 2:
             rare = {author for author in self._wanted if held.get(author, 0) < HOLDERS}
             gain, _, best = max(
-                ((len(c.holds & rare), self._chance(), c) for c in ready), key=lambda entry: entry[:2]
+                ((len(c.holds & rare), self._random(), c) for c in ready), key=lambda entry: entry[:2]
             )
             if gain:
                 return best
-        return ready[int(self._chance() * len(ready))]
+        return ready[int(self._random() * len(ready))]
 
     def _held(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
         """Count the holders of each wanted author."""
@@ -224,7 +225,7 @@ class Neighbourhood(Generic[Key]):
         held = self._held(self._neighbours.values())
         trusted = sum(candidate.trusted for candidate in candidates)
         sections = _in_sections(self._neighbours.values())
-        ranked = [(self._use(c, held, trusted, sections), self._chance(), c.key) for c in candidates]
+        ranked = [(self._use(c, held, trusted, sections), self._random(), c.key) for c in candidates]
         return min(ranked, key=lambda entry: entry[:2])[2]
 
     def _use(
@@ -245,3 +246,6 @@ class Neighbourhood(Generic[Key]):
 
 def _in_sections(candidates: Iterable[NeighbourCandidate[Key]]) -> Counter[str]:
     return Counter(chain.from_iterable(candidate.sections for candidate in candidates))
+
+
+add_aliases(globals())

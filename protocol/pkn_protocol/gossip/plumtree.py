@@ -45,7 +45,7 @@ from pkn_protocol.gossip.missing import Grafts, MissingRecords
 from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.gossip.trees import Trees
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, short_id
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.values import value_class
 
 
@@ -71,7 +71,7 @@ class Broadcast:
         limits: BroadcastLimits | None = None,
     ) -> None:
         self._interests = interests
-        self._chance = chance
+        self._random = chance
         self._limits = limits or BroadcastLimits()
         self._neighbours = Neighbours(interests, self._limits)
         self._history = History(self._limits)
@@ -116,7 +116,9 @@ class Broadcast:
         self._missing.gone(neighbour, now, lambda name: not self._neighbours.has_way(name.author))
         return self._done([])
 
-    def stored(self, records: Sequence[Fresh], source: DeviceId | None, how: How, now: int) -> Effects:
+    def stored(
+        self, records: Sequence[Fresh], source: DeviceId | None, how: ArrivalMode, now: int
+    ) -> Effects:
         """Relay stored records that `source` sent."""
         sender = self._neighbours.get(source)
         new: list[tuple[Name, Entry, Fresh]] = []
@@ -124,13 +126,13 @@ class Broadcast:
             name = Name(fresh.author, short_id(fresh.id))
             entry = self._history.get(name, now)
             if entry is None:
-                entry = Entry(fresh.id, State.ARRIVING, now, hops=0 if how is How.PUBLISHED else None)
+                entry = Entry(fresh.id, State.ARRIVING, now, hops=0 if how is ArrivalMode.PUBLISHED else None)
                 self._history.add(name, entry)
             elif entry.fresh is not None or entry.id != fresh.id:
                 continue
             if entry.state is State.ASKED and sender is not None and not sender.is_eager(fresh.author):
                 self._trees.health.doubt(name, sender.device, now)
-            beside = how is How.FETCHED or entry.state is State.ASKED
+            beside = how is ArrivalMode.FETCHED or entry.state is State.ASKED
             entry.state = State.FETCHED if beside else State.PASSED_ON
             entry.fresh = fresh
             if (missing := self._missing.came(name)) is not None:
@@ -315,7 +317,7 @@ class Broadcast:
         name: Name,
         entry: Entry,
         fresh: Fresh,
-        how: How,
+        how: ArrivalMode,
         parcels: Parcels,
         now: int,
         effects: list[Effect],
@@ -327,7 +329,7 @@ class Broadcast:
             entry.hops = None
             if not takers:
                 return
-            parent = None if how is How.FETCHED else self._trees.health.parent(fresh.author)
+            parent = None if how is ArrivalMode.FETCHED else self._trees.health.parent(fresh.author)
             # Others probably have the record or will get it from the tree, so announce it. Push it only to
             # children in the tree, which missed it as long as this node.
             eager = [
@@ -337,7 +339,7 @@ class Broadcast:
             ]
         else:
             eager = [n for n in takers if n.is_eager(fresh.author)]
-            if how is How.PUBLISHED and not any(n.speaks for n in eager):
+            if how is ArrivalMode.PUBLISHED and not any(n.speaks for n in eager):
                 eager += self._begin_tree(fresh.author, [n for n in takers if n.speaks])
         for neighbour in eager:
             neighbour.branch.used(fresh.author)
@@ -345,7 +347,7 @@ class Broadcast:
             parcels.add(neighbour.device, fresh, entry.hops)
         rest = [n for n in takers if not entry.known_by & n.bit]
         for neighbour in self._announcements.chosen(rest, fresh.author, parcels, now):
-            is_awaited = how is not How.FETCHED and (
+            is_awaited = how is not ArrivalMode.FETCHED and (
                 neighbour.is_eager(fresh.author) or not self._trees.health.is_known(fresh.author)
             )
             self._announcements.put(neighbour, name, is_awaited, now, effects)
@@ -355,7 +357,7 @@ class Broadcast:
         chosen: list[Neighbour] = []
         rest = list(takers)
         while rest and len(chosen) < self._limits.eager_at_first:
-            chosen.append(rest.pop(int(self._chance() * len(rest))))
+            chosen.append(rest.pop(int(self._random() * len(rest))))
         self._trees.begin(author, chosen)
         return chosen
 

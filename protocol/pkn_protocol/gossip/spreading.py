@@ -8,17 +8,18 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.gossip import effects as e
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.plumtree import Broadcast, Counts
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, dag_cbor_cid, short_id
-from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
-from pkn_protocol.sync.spreading import CompareDue, Eager, Give, How, LookUp, Neighbours, Say, Spread
+from pkn_protocol.sync.facts import ConnectionId, ConnectionInfo, RecordFacts
+from pkn_protocol.sync.spreading import ArrivalMode, CompareDue, Eager, Give, LookUp, Neighbours, Say, Spread
 from pkn_protocol.values import dataclass
 
-MOST_CHARGED = 16_384
+MAX_CHARGED = 16_384
 """Most useless work per connection, in records. It is four times `missing_each`."""
 FORGIVEN_A_SECOND = 8
 """Decay of charges, about the rate that a lossy link causes."""
@@ -67,7 +68,7 @@ class TreeSpreading:
     def brings(self, device: DeviceId, author: AuthorId) -> bool:
         return self._asked.brings(self._conns[device], author)
 
-    def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
+    def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
         before = self._conns.get(meeting.device)
         if before is not None:
             self._devices.pop(before, None)
@@ -100,7 +101,7 @@ class TreeSpreading:
         return self._spreads(self._machine.push_received(device, author, ids, hops, now), now)
 
     def fresh(
-        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
+        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
         known = {record.id: record for record in records}
         for cid in known:
@@ -128,7 +129,7 @@ class TreeSpreading:
             # Wants are not exchanged yet, so nothing was announced to this peer.
             return ()
         account = self._accounts[conn]
-        if account.amount > MOST_CHARGED:
+        if account.amount > MAX_CHARGED:
             raise ChannelError(CloseCode.OVER_BUDGET, account.reason)
         match message:
             case m.Announce(lists=lists):
@@ -234,3 +235,6 @@ class TreeSpreading:
                 self._accounts[conn].charge(amount, reason, now)
             case e.WakeAt():
                 return
+
+
+add_aliases(globals())

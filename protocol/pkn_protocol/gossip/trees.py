@@ -27,8 +27,8 @@ _FORGIVEN = 1 / 3
 """Credit for each delivered record, so that a tree that misses a third is broken."""
 _AT_FIRST = 1.0
 """An unproven tree starts with one miss."""
-_MOST_DOUBTS = 1024
-_MOST_BROUGHT = 1024
+_MAX_DOUBTS = 1024
+_MAX_PARENTS = 1024
 
 
 class Doubt(NamedTuple):
@@ -57,7 +57,7 @@ class TreeHealth:
         self._missed = max(0.0, self._missed - _FORGIVEN)
         self._parents[author] = by
         self._parents.move_to_end(author)
-        if len(self._parents) > _MOST_BROUGHT:
+        if len(self._parents) > _MAX_PARENTS:
             self._parents.popitem(last=False)
 
     def parent(self, author: AuthorId) -> DeviceId | None:
@@ -80,7 +80,7 @@ class TreeHealth:
 
     def doubt(self, name: Name, giver: DeviceId, now: int) -> None:
         """Note a record that arrived outside the tree, to check on it later."""
-        if len(self._doubts) < _MOST_DOUBTS:
+        if len(self._doubts) < _MAX_DOUBTS:
             self._doubts.append(Doubt(now + LATE_MS, name, giver))
 
     def is_broken(self) -> bool:
@@ -101,7 +101,7 @@ class TreeHealth:
 
 _PRUNE_AGAIN = 1000
 """Milliseconds in which pushes that were already in flight cause no second prune."""
-_MOST_PRUNED = 64
+_MAX_PRUNED = 64
 _SLACK = 2
 """Extra hops tolerated in the shared tree."""
 
@@ -168,7 +168,7 @@ class Trees:
         neighbour.branch.set_eager(author, False, tree)
         neighbour.pruned.pop(author, None)
         neighbour.pruned[author] = now
-        if len(neighbour.pruned) > _MOST_PRUNED:
+        if len(neighbour.pruned) > _MAX_PRUNED:
             neighbour.pruned.popitem(last=False)
         return [SendPrune(neighbour.device, author, tree)]
 

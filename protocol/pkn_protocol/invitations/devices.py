@@ -17,7 +17,7 @@ PUBLIC_NAME = "this device"
 GUEST_AGENT = "pkn-join/"
 """The beginning of the `agent` of a machine that connects only to join."""
 _SIGNATURE_BYTES = 64
-_MOST_RECORDS = 8
+_MAX_RECORDS = 8
 
 
 @value_class
@@ -61,8 +61,8 @@ def write_admission(blocks: list[bytes]) -> bytes:
 
 def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Record]:
     """Read and verify the `data` of `joined`. Raises BadEncoding, BadField, RecordError."""
-    fields = Fields(decode(data, most_bytes=_MOST_RECORDS * limits.RECORD_BYTES))
-    blocks = checked_list(fields.take("records"), "records", 1, _MOST_RECORDS)
+    fields = Fields(decode(data, most_bytes=_MAX_RECORDS * limits.RECORD_BYTES))
+    blocks = checked_list(fields.take("records"), "records", 1, _MAX_RECORDS)
     records = [decode_record(checked_bytes(one, "records", 1, limits.RECORD_BYTES)) for one in blocks]
     for record in records:
         verify_record(record)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from enum import Enum, IntEnum, auto
 from hashlib import blake2b, sha256
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
@@ -15,10 +16,10 @@ VERSION = 1
 SECRET_BYTES = 16
 DEFAULT_PORT = 7867
 """Port that an address without one means."""
-MOST_BYTES = 91
+MAX_BYTES = 91
 """With the prefix these make 149 characters, and a QR code of 37 modules."""
-MOST_ADDRESSES = 8
-MOST_INTRODUCERS = 2
+MAX_ADDRESSES = 8
+MAX_INTRODUCERS = 2
 MINUTE_MS = 60_000
 REMEMBERED_MS = 30 * 24 * 60 * MINUTE_MS
 """An inviter remembers for so long whom an expired invitation admitted: the answer may have been lost."""
@@ -27,11 +28,11 @@ _EXPIRY_BYTES = 4
 _PORT_BYTES = 2
 _CHECK_BYTES = 2
 _HEAD_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
-LEAST_BYTES = _HEAD_BYTES + _CHECK_BYTES
+MIN_BYTES = _HEAD_BYTES + _CHECK_BYTES
 PIN_BYTES = 12
 _IP, _NAME, _INTRODUCER, _PIN = 0, 1, 2, 3
 """Types of entries. Only the first pin of a link counts. An empty second one says that there is a mailbox."""
-_MOST_ENTRY_BYTES = 63
+_MAX_ENTRY_BYTES = 63
 _IP_BYTES = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 
@@ -103,7 +104,7 @@ def fitting_introducers(
 ) -> tuple[Address, ...]:
     """Choose the introducers that an invitation has room for beside some addresses."""
     taken = len(_entries(beside, (), pin, mailbox))
-    return _fitting(introducers, _introducer_entry, taken)[:MOST_INTRODUCERS]
+    return _fitting(introducers, _introducer_entry, taken)[:MAX_INTRODUCERS]
 
 
 def fitting_addresses(
@@ -114,14 +115,14 @@ def fitting_addresses(
     mailbox: bool = False,
 ) -> tuple[Address, ...]:
     """Choose the addresses that an invitation has room for, the first ones first."""
-    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin, mailbox)))[:MOST_ADDRESSES]
+    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin, mailbox)))[:MAX_ADDRESSES]
 
 
 def _fitting(
     addresses: Iterable[Address], write: Callable[[Address], bytes | None], taken: int
 ) -> tuple[Address, ...]:
     chosen: list[Address] = []
-    room = MOST_BYTES - LEAST_BYTES - taken
+    room = MAX_BYTES - MIN_BYTES - taken
     for address in addresses:
         entry = write(address)
         if entry is not None and len(entry) <= room and address not in chosen:
@@ -133,8 +134,8 @@ def _fitting(
 def encode_invitation(invitation: Invitation) -> bytes:
     """Write an invitation whose addresses are known to fit."""
     entries = _entries(invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox)
-    length = LEAST_BYTES + len(entries)
-    if length > MOST_BYTES:
+    length = MIN_BYTES + len(entries)
+    if length > MAX_BYTES:
         raise ValueError("too many addresses")
     minutes = invitation.expires // MINUTE_MS
     body = b"".join(
@@ -174,8 +175,8 @@ def decode_invitation(data: bytes) -> Invitation:
         data[2:secret_at],
         data[secret_at:expiry_at],
         int.from_bytes(data[expiry_at:_HEAD_BYTES], "big") * MINUTE_MS,
-        tuple(_addresses(entries))[:MOST_ADDRESSES],
-        tuple(_addresses(inner))[:MOST_INTRODUCERS],
+        tuple(_addresses(entries))[:MAX_ADDRESSES],
+        tuple(_addresses(inner))[:MAX_INTRODUCERS],
         pin,
         pins[1:2] == [b""],
     )
@@ -214,13 +215,13 @@ def _address_entry(address: Address) -> bytes | None:
 
 
 def _entry(kind: int, content: bytes) -> bytes | None:
-    return None if len(content) > _MOST_ENTRY_BYTES else bytes((kind << 6 | len(content),)) + content
+    return None if len(content) > _MAX_ENTRY_BYTES else bytes((kind << 6 | len(content),)) + content
 
 
 def _read_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
     at = 0
     while at < len(entries):
-        kind, length = entries[at] >> 6, entries[at] & _MOST_ENTRY_BYTES
+        kind, length = entries[at] >> 6, entries[at] & _MAX_ENTRY_BYTES
         content = entries[at + 1 : at + 1 + length]
         at += 1 + length
         if len(content) != length:
@@ -252,3 +253,6 @@ def _named_address(content: bytes) -> Address | None:
     port = int.from_bytes(content[:_PORT_BYTES], "big")
     name = content[_PORT_BYTES:].decode("ascii", "replace")
     return Address(name, port) if port and _HOST_NAME.fullmatch(name) else None
+
+
+add_aliases(globals())

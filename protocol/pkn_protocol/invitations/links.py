@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from hashlib import blake2b
 
-from pkn_protocol.invitations.invitation import MOST_ADDRESSES, PIN_BYTES, Address, Invitation
+from pkn_protocol.invitations.invitation import MAX_ADDRESSES, PIN_BYTES, Address, Invitation
 from pkn_protocol.records.cbor import decode, encode
 from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_list, checked_text
 from pkn_protocol.records.limits import AUDIENCE_BYTES
 from pkn_protocol.records.signing import SEED_BYTES, Ed25519Key, verify
 
 _CONTEXT = b"pkn link proof 1"
-_MOST_BLOCKS = 1024
+_MAX_WELCOME_RECORDS = 1024
 _HOST_BYTES = 64
 
 
@@ -49,7 +49,7 @@ def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
 def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
     """Read what `write_welcome` wrote. Raises BadEncoding, or BadField, also for another circle."""
     circle, fields = _about(data, link)
-    listed = checked_list(fields.take("records"), "records", 0, _MOST_BLOCKS)
+    listed = checked_list(fields.take("records"), "records", 0, _MAX_WELCOME_RECORDS)
     blocks = [one for one in listed if isinstance(one, bytes)]
     if len(blocks) != len(listed):
         raise BadField("records: not all are bytes")
@@ -58,13 +58,13 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
     """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
-    fitting = [admin for admin in admins if len(admin.host.encode()) <= _HOST_BYTES][:MOST_ADDRESSES]
+    fitting = [admin for admin in admins if len(admin.host.encode()) <= _HOST_BYTES][:MAX_ADDRESSES]
     return encode({"circle": circle, "admins": [[admin.host, admin.port] for admin in fitting]})
 
 
 def read_referral(data: bytes, link: Invitation) -> list[Address]:
     """Read the addresses of admins. Raises BadEncoding, or BadField, also for another circle."""
-    listed = checked_list(_about(data, link)[1].take("admins"), "admins", 0, MOST_ADDRESSES)
+    listed = checked_list(_about(data, link)[1].take("admins"), "admins", 0, MAX_ADDRESSES)
     return [
         Address(checked_text(host, "admins", _HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))
         for host, port in (checked_list(one, "admins", 2, 2) for one in listed)

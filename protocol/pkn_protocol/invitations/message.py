@@ -10,7 +10,7 @@ from pkn_protocol.control.mailboxes import GUEST_WAITS
 from pkn_protocol.values import value_class
 
 SUFFIX = ".pkninvite"
-MOST_FILE_BYTES = 64 * 1024
+MAX_FILE_BYTES = 64 * 1024
 """The part of a file that is read: a long mail."""
 TEAM, INVITER = "Team", "Invited by"
 _NAME_BYTES = 64

@@ -6,9 +6,10 @@ links. So a reader drops everything but letters and digits, and the invitation i
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.invitations.invitation import (
-    LEAST_BYTES,
-    MOST_BYTES,
+    MAX_BYTES,
+    MIN_BYTES,
     VERSION,
     BadInvitation,
     Flaw,
@@ -19,7 +20,7 @@ from pkn_protocol.invitations.invitation import (
 )
 
 PREFIX = "PKN"
-MOST_READ = 64 * 1024
+MAX_READ = 64 * 1024
 """Characters of a text that are searched for an invitation: a long message."""
 _DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's base 32: no I, L, O or U, and only characters that a QR code stores in 5.5 bits."""
@@ -55,12 +56,12 @@ def read_invitation(text: str) -> Invitation:
     Raises:
         BadInvitation: there is none, or it is damaged, or of a later version.
     """
-    letters = "".join(char for char in text[:MOST_READ] if char.isascii() and char.isalnum()).upper()
+    letters = "".join(char for char in text[:MAX_READ] if char.isascii() and char.isalnum()).upper()
     flaws: list[Flaw] = []
     at = letters.find(PREFIX)
     while at >= 0:
         try:
-            return _read_digits(letters[at + len(PREFIX) :][: _digits_of(MOST_BYTES)])
+            return _read_digits(letters[at + len(PREFIX) :][: _digits_of(MAX_BYTES)])
         except BadInvitation as error:
             flaws.append(error.flaw)
         at = letters.find(PREFIX, at + 1)
@@ -74,12 +75,12 @@ def _digits_of(length: int) -> int:
 
 
 def _read_digits(digits: str) -> Invitation:
-    if len(digits) < _digits_of(LEAST_BYTES) // 2:
+    if len(digits) < _digits_of(MIN_BYTES) // 2:
         raise BadInvitation(Flaw.NO_INVITATION)
     start = _number(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS - 16)
     version, length = start >> 12, start & 255
     count = _digits_of(length)
-    if not LEAST_BYTES <= length <= MOST_BYTES or (len(digits) < count and version != VERSION):
+    if not MIN_BYTES <= length <= MAX_BYTES or (len(digits) < count and version != VERSION):
         raise BadInvitation(Flaw.TYPO)
     if len(digits) < count:
         raise BadInvitation(Flaw.INCOMPLETE)
@@ -97,3 +98,6 @@ def _number(digits: str) -> int:
             raise BadInvitation(Flaw.TYPO)
         number = number << _BITS | _VALUES[digit]
     return number
+
+
+add_aliases(globals())

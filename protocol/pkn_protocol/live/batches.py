@@ -14,17 +14,17 @@ from pkn_protocol.values import value_class
 NAME_BYTES = 16
 """The hash that names a start, or a batch at its place."""
 TAB_BYTES = 8
-MOST_SEQ = 2**32 - 1
-MOST_STEP_BYTES = 256 * 1024
+MAX_SEQ = 2**32 - 1
+MAX_STEP_BYTES = 256 * 1024
 """Steps of one batch, such as a long pasted text."""
-MOST_RUN = 256
-MOST_RUN_BYTES = 384 * 1024
+MAX_RUN_BATCHES = 256
+MAX_RUN_BYTES = 384 * 1024
 """Steps in one message. With all that names them it stays within the largest frame."""
-MOST_TEXT_BYTES = 384 * 1024
-MOST_CURSOR_BYTES = 512
-MOST_HOPS = 8
-MOST_HELD = 512
-MOST_DISCARDED = 256
+MAX_TEXT_BYTES = 384 * 1024
+MAX_CURSOR_BYTES = 512
+MAX_HOPS = 8
+MAX_SUMMARY_NAMES = 512
+MAX_DISCARDED_TABS = 256
 _KEY_BYTES, _ENTRY_BYTES = DRAFT_SIZES.start, DRAFT_SIZES.step
 
 Clock: TypeAlias = Mapping[bytes, int]

@@ -11,14 +11,14 @@ from pkn_protocol.text.matching import LineMatcher, TooDifferent, lines_of
 from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
 
-_LEAST_CHARS = 4
+_MIN_ERASED_CHARS = 4
 """No shorter words can be erased."""
 _AROUND_CHARS = 24
 """The text on each side of a gap by which its place is found in an earlier text."""
-_LEAST_WORDS_AROUND = 3
+_MIN_CONTEXT_WORDS = 3
 """With fewer words around a gap, as in "Call [erased]", a lone writer's new lines match it by chance."""
-_MOST_GAPS = 64
-_MOST_PHRASE_CHARS = 200
+_MAX_GAPS = 64
+_MAX_PHRASE_CHARS = 200
 _WORD = re.compile(r"\w+")
 _PIECE = lazy_pattern(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
 _SPACED = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
@@ -67,7 +67,7 @@ def eraser(
 ) -> Callable[[str], str]:
     """Make the function that takes the erased words out of a draft. No record names them."""
     before, after = start.whole if start else "", survivor.whole
-    least_words = 1 if is_shared or start is None else _LEAST_WORDS_AROUND
+    least_words = 1 if is_shared or start is None else _MIN_CONTEXT_WORDS
     phrases = sorted(
         set(_in_gaps(before, present.whole, survivor, least_words)), key=lambda one: (-len(one), one)
     )
@@ -88,7 +88,7 @@ def cleaned_like(start: Content | None, present: Content, saved: Content) -> Con
 
 
 def _words(text: str) -> set[str]:
-    return {word.casefold() for word in _WORD.findall(text) if len(word) >= _LEAST_CHARS}
+    return {word.casefold() for word in _WORD.findall(text) if len(word) >= _MIN_ERASED_CHARS}
 
 
 def _pattern_of(phrase: str) -> str:
@@ -106,13 +106,13 @@ def _in_gaps(before: str, present: str, survivor: Content, least_words: int) -> 
     typed = [line for line in lines_of(present) if line not in kept and line not in known]
     parts = (split_at_gaps(line, is_field=line in fields) for line in new if line not in known)
     gaps = [(one[at], one[at + 1]) for one in parts for at in range(len(one) - 1)]
-    for left, right in gaps[:_MOST_GAPS]:
+    for left, right in gaps[:_MAX_GAPS]:
         found = _between(left, right, changed)
         if not found and len(_WORD.findall(f"{left} {right}")) >= least_words:
             found = [one if right else one.split()[0] for one in _between(left, right, typed)]
-        for one in found[:_MOST_GAPS]:
+        for one in found[:_MAX_GAPS]:
             if (
-                len(one) >= _LEAST_CHARS
+                len(one) >= _MIN_ERASED_CHARS
                 and not ANY_GAP.search(one)
                 and not re.search(_pattern_of(one), after)
             ):
@@ -121,7 +121,7 @@ def _in_gaps(before: str, present: str, survivor: Content, least_words: int) -> 
 
 def _between(left: str, right: str, lines: Sequence[str]) -> list[str]:
     begin, end = re.escape(left[-_AROUND_CHARS:]) or "^", re.escape(right[:_AROUND_CHARS]) or "$"
-    pattern = re.compile(rf"{begin}(\S.{{0,{_MOST_PHRASE_CHARS}}}?){end}")
+    pattern = re.compile(rf"{begin}(\S.{{0,{_MAX_PHRASE_CHARS}}}?){end}")
     return [found[1] for line in lines if (found := pattern.search(line))]
 
 
@@ -138,7 +138,7 @@ def own_words(start: Content, present: Content) -> list[str]:
     passages, done = [], 0
     for _, at, size in blocks:
         # A space or a short word that both have does not part a new sentence.
-        if len("".join(added[at : at + size]).strip()) >= _LEAST_CHARS:
+        if len("".join(added[at : at + size]).strip()) >= _MIN_ERASED_CHARS:
             passages.append("".join(added[done:at]))
             done = at + size
     found = (re.sub(r"\n{3,}", "\n\n", one).strip() for one in (*passages, "".join(added[done:])))

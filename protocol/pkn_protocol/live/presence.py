@@ -9,8 +9,8 @@ REPEAT_SECONDS = 20.0
 LIFE_SECONDS = 45.0
 """An announcement outlasts one that is lost."""
 _DOUBT_SECONDS = 2.0
-MOST_ANNOUNCED = 1024
-MOST_FROM_ONE = 256
+MAX_ANNOUNCEMENTS = 1024
+MAX_PER_NEIGHBOUR = 256
 """Announcements that came from one neighbour, so that a liar leaves room for the others."""
 
 
@@ -29,8 +29,8 @@ class Presence:
             if said.count <= known[0].count:
                 return False
         elif source is not None and (
-            len(self._heard) >= MOST_ANNOUNCED
-            or sum(one[2] == source for one in self._heard.values()) >= MOST_FROM_ONE
+            len(self._heard) >= MAX_ANNOUNCEMENTS
+            or sum(one[2] == source for one in self._heard.values()) >= MAX_PER_NEIGHBOUR
         ):
             return False
         self._heard[key] = said, now + LIFE_SECONDS, source

@@ -12,15 +12,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import field, replace
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.live.batches import MOST_HOPS, Batch, Start
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.batches import MAX_HOPS, Batch, Start
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.live.turns import Turns
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.values import dataclass
 
 RETRY_SECONDS = 2.0
 """An offer that has not moved the line by then was lost, or the way to the host is dead."""
-_MOST_TABS = 128
+_MAX_TABS = 128
 
 
 @dataclass(slots=True)
@@ -32,17 +32,17 @@ class _Peer:
     has_summary: bool = False
     """This side has sent its `held`."""
     held: m.Held | None = None
-    served: Tree | None = None
+    served: StepTree | None = None
     sent: int = 0
     """The peer has so many nodes of `served`, in their order."""
     cursors: dict[bytes, int] = field(default_factory=dict)
     """The count of each cursor that the peer has."""
 
 
-class Session:
+class LiveSession:
     """Call `advance` after any other method, and at `due`. It returns the messages to send."""
 
-    def __init__(self, item: Cid, me: m.Contact, since: int, tree: Tree | None = None) -> None:
+    def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
         self.item, self.me, self.tree = item, me, tree
         self.peers: dict[DeviceId, _Peer] = {}
         self.cursors: dict[bytes, m.Cursor] = {}
@@ -52,7 +52,7 @@ class Session:
         self._count = since
         self._turns = Turns()
         self._passing: list[m.Submit] = []
-        self._passed: deque[tuple[bytes, bytes]] = deque(maxlen=_MOST_TABS)
+        self._passed: deque[tuple[bytes, bytes]] = deque(maxlen=_MAX_TABS)
         self._own: dict[bytes, tuple[m.Submit, float | None]] = {}
         """The open offers of this machine's tabs, with the times to repeat them."""
 
@@ -77,7 +77,7 @@ class Session:
     def begin(self, start: Start) -> None:
         """Go on with another draft, if its start wins."""
         if self.tree is None or (start.time, start.key()) > self.tree.rank:
-            self.tree = Tree(start)
+            self.tree = StepTree(start)
 
     def offer(self, tab: bytes, parent: bytes, batches: Sequence[Batch]) -> None:
         self._own[tab] = m.Submit(self.item, tab, parent, tuple(batches)), None
@@ -108,7 +108,7 @@ class Session:
                 self.begin(message.start)
             case m.Steps() if self.tree is not None:
                 self.tree.add(message.parent, message.batches, device)
-            case m.Submit() if message.hops < MOST_HOPS:
+            case m.Submit() if message.hops < MAX_HOPS:
                 self._passing.append(replace(message, hops=message.hops + 1))
             case m.Cursor() if message.writer.device != self.me.device:
                 self._note(message)
@@ -133,7 +133,7 @@ class Session:
         routes = (
             m.Attend(self.item, peer.route.since, (*peer.route.path, me))
             for peer in self.peers.values()
-            if me not in peer.route.path and len(peer.route.path) < MOST_HOPS
+            if me not in peer.route.path and len(peer.route.path) < MAX_HOPS
         )
         best = min((self._alone, *routes), key=lambda one: (one.since, one.path[0], len(one.path), one.path))
         if best != self.route:
@@ -186,5 +186,5 @@ class Session:
         if (known := self.cursors.get(cursor.tab)) is None or known.count < cursor.count:
             self.cursors.pop(cursor.tab, None)
             self.cursors[cursor.tab] = cursor
-        if len(self.cursors) > _MOST_TABS:
+        if len(self.cursors) > _MAX_TABS:
             del self.cursors[next(iter(self.cursors))]

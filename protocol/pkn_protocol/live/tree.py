@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.live.batches import (
-    MOST_HELD,
-    MOST_RUN,
-    MOST_RUN_BYTES,
+    MAX_RUN_BATCHES,
+    MAX_RUN_BYTES,
+    MAX_SUMMARY_NAMES,
     Batch,
     Clock,
     Start,
@@ -22,10 +22,10 @@ from pkn_protocol.live.batches import (
 )
 from pkn_protocol.records.ids import AuthorId
 
-MOST_BYTES = 24 * 1024 * 1024
+MAX_TREE_BYTES = 24 * 1024 * 1024
 """Size of a tree: some 80,000 keys, or five people who type for an hour without a pause."""
-MOST_TIPS = 256
-MOST_TABS = 4096
+MAX_TIPS = 256
+MAX_TABS = 4096
 _NODE_BYTES = 200
 """The cost of a batch beside its steps."""
 
@@ -42,7 +42,7 @@ Run = tuple[bytes, tuple[Batch, ...]]
 """A name, and batches that follow it one after another."""
 
 
-class Tree:
+class StepTree:
     def __init__(self, start: Start) -> None:
         self.start = start
         self.key = start.key()
@@ -86,8 +86,8 @@ class Tree:
         return name == self.key or name in self.nodes
 
     def has_room(self, batches: Sequence[Batch]) -> bool:
-        is_small = self.size + sum(one.size + _NODE_BYTES for one in batches) <= MOST_BYTES
-        return is_small and len(self.clock) + len({one.tab for one in batches}) <= MOST_TABS
+        is_small = self.size + sum(one.size + _NODE_BYTES for one in batches) <= MAX_TREE_BYTES
+        return is_small and len(self.clock) + len({one.tab for one in batches}) <= MAX_TABS
 
     def add(self, parent: bytes, batches: Iterable[Batch], source: bytes | None = None) -> None:
         """Add a run, up to the first batch that its branch has already or that finds no room."""
@@ -99,11 +99,11 @@ class Tree:
 
     def _grow(self, name: bytes, parent: bytes, batch: Batch, source: bytes | None) -> bool:
         if (clock := self._tips.get(parent)) is None:
-            if len(self._tips) >= MOST_TIPS:
+            if len(self._tips) >= MAX_TIPS:
                 return False
             clock = clock_of(self.batches(self.branch(parent)))
         size = self.size + batch.size + _NODE_BYTES
-        if batch.is_in(clock) or size > MOST_BYTES or len(clock) > MOST_TABS:
+        if batch.is_in(clock) or size > MAX_TREE_BYTES or len(clock) > MAX_TABS:
             return False
         depth = 1 if parent == self.key else self.nodes[parent].depth + 1
         self.nodes[name], self.size = Node(parent, batch, depth, source), size
@@ -141,7 +141,7 @@ class Tree:
     def summary(self) -> tuple[bytes, ...]:
         """Name the tips, and ever fewer nodes down the line. A peer leaves out all that leads to these."""
         earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
-        return tuple(dict.fromkeys((*self._tips, *earlier)))[:MOST_HELD]
+        return tuple(dict.fromkeys((*self._tips, *earlier)))[:MAX_SUMMARY_NAMES]
 
     def beyond(self, held: Iterable[bytes]) -> list[bytes]:
         """List the nodes that lead to none of these."""
@@ -159,7 +159,7 @@ class Tree:
         for name in names:
             node = self.nodes[name]
             if run and (
-                node.parent != last or len(run) == MOST_RUN or size + node.batch.size > MOST_RUN_BYTES
+                node.parent != last or len(run) == MAX_RUN_BATCHES or size + node.batch.size > MAX_RUN_BYTES
             ):
                 yield parent, tuple(run)
                 run = []

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.tree import StepTree
 
 TURN_SECONDS = 1.5
 """Time for a refused tab to rebase and offer again. Only a tab that has vanished uses it up."""
-_MOST_WAITING = 128
+_MAX_WAITING_TABS = 128
 
 
 class Turns:
@@ -18,10 +18,10 @@ class Turns:
         """The end of the first tab's turn."""
 
     def add(self, offer: m.Submit) -> None:
-        if offer.tab in self.waiting or len(self.waiting) < _MOST_WAITING:
+        if offer.tab in self.waiting or len(self.waiting) < _MAX_WAITING_TABS:
             self.waiting[offer.tab] = offer
 
-    def advance(self, tree: Tree, now: float) -> None:
+    def advance(self, tree: StepTree, now: float) -> None:
         """Append offers to the line, until it is the turn of a tab that has yet to rebase."""
         while self.waiting:
             offer = next(iter(self.waiting.values()))

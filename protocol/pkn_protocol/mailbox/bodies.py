@@ -8,12 +8,12 @@ from typing import TypeAlias
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.invitations.links import link_proof, proves_link
 from pkn_protocol.mailbox.files import (
-    MOST_NAMED,
+    MAX_FILE_NAMES,
     NAME_BYTES,
     BadFile,
     Cover,
-    Kind,
-    Signer,
+    FileKind,
+    FileSigner,
     Slot,
     decoding,
     derive,
@@ -33,10 +33,10 @@ from pkn_protocol.records.limits import AUDIENCE_BYTES
 from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
 from pkn_protocol.records.signing import SIGNATURE_BYTES
 from pkn_protocol.teams.changes import CHANGE_BYTES
-from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
-MOST_GONE = 131_072
+MAX_PACK_ERASURES = 131_072
 """Erased records that one pack names. The largest merge has fewer."""
 FINAL_STATES = (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL)
 
@@ -60,7 +60,7 @@ class Pack:
 
 
 @value_class
-class Receipt:
+class MailboxReceipt:
     seen: tuple[str, ...] = ()
     refused: tuple[AuthorId, ...] = ()
     """The people whose removals the signer does not take."""
@@ -88,16 +88,16 @@ class Refusal:
     state: JoinState
 
 
-Message: TypeAlias = Receipt | Knock | Refusal
+Message: TypeAlias = MailboxReceipt | Knock | Refusal
 """A body that opens with its cover."""
 
 
 def seal_letter(
-    kind: Kind,
+    kind: FileKind,
     cover: Cover,
     letter: Letter,
     keys: Mapping[bytes, Mapping[Cid, bytes]],
-    signer: Signer,
+    signer: FileSigner,
     seed: bytes,
 ) -> bytes:
     """Write a letter or notice. `keys` has the secrets for each recipient's public key."""
@@ -116,7 +116,7 @@ def read_letter(body: Sequence[bytes], slot: Slot) -> tuple[Letter, dict[Cid, by
         fields, changes, records, boxes = body[:4]
         circle, name = read_fields(fields).text("circle", AUDIENCE_BYTES), derive(b"ring name", slot.ring_key)
         [box] = (one[KEY_BYTES:] for one in split_frames(boxes) if one.startswith(name))
-    ring = split_evenly(unseal(slot.ring_key, box), CID_BYTES + KEY_BYTES, MOST_CHANGES)
+    ring = split_evenly(unseal(slot.ring_key, box), CID_BYTES + KEY_BYTES, MAX_CHANGES)
     secrets = {Cid(one[:CID_BYTES]): one[CID_BYTES:] for one in ring}
     return Letter(circle, split_frames(changes), split_frames(records)), secrets
 
@@ -129,14 +129,14 @@ def write_pack(pack: Pack) -> list[bytes]:
 def read_pack(body: Sequence[bytes]) -> Pack:
     if len(body) % 2 == 0:
         raise BadFile("a frame of the pack is missing")
-    gone = split_evenly(body[0], 2 * CID_BYTES, MOST_GONE)
+    gone = split_evenly(body[0], 2 * CID_BYTES, MAX_PACK_ERASURES)
     records = list(zip(body[1::2], body[2::2], strict=True))
     return Pack(records, {Cid(one[:CID_BYTES]): Cid(one[CID_BYTES:]) for one in gone})
 
 
 def write_message(message: Message) -> bytes:
     match message:
-        case Receipt(seen, refused, leaves, last, damaged, agent):
+        case MailboxReceipt(seen, refused, leaves, last, damaged, agent):
             return write_fields(
                 seen=seen,
                 refused=refused,
@@ -151,19 +151,19 @@ def write_message(message: Message) -> bytes:
             return write_fields(circle=circle, knock=knock, state=state.value)
 
 
-def read_message(kind: Kind, cover: Cover, body: Sequence[bytes]) -> Message:
+def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message:
     with decoding():
         [fields] = map(read_fields, body[:1])
-        if kind is Kind.RECEIPT:
-            return Receipt(
-                fields.texts("seen", MOST_NAMED, NAME_BYTES),
-                fields.authors("refused", MOST_CHANGES),
-                fields.records("leaves", MOST_CHANGES),
-                fields.texts("last", MOST_NAMED, NAME_BYTES),
-                fields.texts("damaged", MOST_NAMED, NAME_BYTES),
+        if kind is FileKind.RECEIPT:
+            return MailboxReceipt(
+                fields.texts("seen", MAX_FILE_NAMES, NAME_BYTES),
+                fields.authors("refused", MAX_CHANGES),
+                fields.records("leaves", MAX_CHANGES),
+                fields.texts("last", MAX_FILE_NAMES, NAME_BYTES),
+                fields.texts("damaged", MAX_FILE_NAMES, NAME_BYTES),
                 fields.optional_text("agent", 64),
             )
-        if kind is Kind.REFUSAL:
+        if kind is FileKind.REFUSAL:
             state = JoinState(fields.integer("state", 0, 255))
             if state not in FINAL_STATES:
                 raise BadFile("state: no refusal")

@@ -7,7 +7,7 @@ from dataclasses import field, replace
 from enum import IntEnum
 
 from pkn_protocol.mailbox.bodies import Message
-from pkn_protocol.mailbox.files import FILE_BYTES, Cover, Kind, Lock, kind_of
+from pkn_protocol.mailbox.files import FILE_BYTES, Cover, FileKind, Lock, kind_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
@@ -18,7 +18,7 @@ REPOST_MS = 10 * MINUTE_MS
 """First wait for a missing file: a sync client may carry a deletion before the file that replaces it."""
 
 
-class Status(IntEnum):
+class FileStatus(IntEnum):
     UNREAD = 0
     DAMAGED = 1
     """Its bytes do not fit its name, perhaps because it is still being written."""
@@ -45,14 +45,14 @@ class Contents:
 
 
 @value_class
-class Entry:
+class CatalogueEntry:
     """One file. Times are this machine's, in ms since 1970, and 0 stands for never."""
 
     name: str
-    kind: Kind
+    kind: FileKind
     size: int
     found: int
-    status: Status = Status.UNREAD
+    status: FileStatus = FileStatus.UNREAD
     failed: int = 0
     checked: int = 0
     missing_since: int = 0
@@ -69,26 +69,26 @@ class Entry:
     def is_readable(self, now: int) -> bool:
         """Tell whether a fetch may be tried. The pauses after failures double."""
         # Only a part is posted again under the same name.
-        longest = DAY_MS if self.status is Status.RUINED and self.kind is not Kind.PART else HOUR_MS
+        longest = DAY_MS if self.status is FileStatus.RUINED and self.kind is not FileKind.PART else HOUR_MS
         pause = min(max(self.failed - self.found, MINUTE_MS // 2), longest)
         is_pausing = self.failed and is_within(self.failed, pause, now)
-        return not (self.missing_since or is_pausing or self.status is Status.FOREIGN)
+        return not (self.missing_since or is_pausing or self.status is FileStatus.FOREIGN)
 
-    def as_damaged(self, now: int) -> Entry:
-        since = self.found if self.status in (Status.DAMAGED, Status.RUINED) else now
-        status = Status.RUINED if now - since >= HOUR_MS else Status.DAMAGED
-        return Entry(self.name, self.kind, self.size, since, status, failed=now)
+    def as_damaged(self, now: int) -> CatalogueEntry:
+        since = self.found if self.status in (FileStatus.DAMAGED, FileStatus.RUINED) else now
+        status = FileStatus.RUINED if now - since >= HOUR_MS else FileStatus.DAMAGED
+        return CatalogueEntry(self.name, self.kind, self.size, since, status, failed=now)
 
 
 class Catalogue:
     """The entries of one mailbox. `changed` names those that the caller has yet to save or delete."""
 
-    def __init__(self, entries: Iterable[Entry] = ()) -> None:
+    def __init__(self, entries: Iterable[CatalogueEntry] = ()) -> None:
         self.entries = {one.name: one for one in entries}
         self.changed: set[str] = set()
         self._losses, self._last_loss = 0, 0
 
-    def put(self, entry: Entry) -> None:
+    def put(self, entry: CatalogueEntry) -> None:
         if self.entries.get(entry.name) != entry:
             self.entries[entry.name] = entry
             self.changed.add(entry.name)
@@ -97,7 +97,7 @@ class Catalogue:
         self.entries.pop(name, None)
         self.changed.add(name)
 
-    def note_listing(self, sizes: Mapping[str, int], now: int) -> list[Entry]:
+    def note_listing(self, sizes: Mapping[str, int], now: int) -> list[CatalogueEntry]:
         """Follow a listing, and return the entries of the files that are lost. Other names are ignored."""
         self._losses *= is_within(self._last_loss, 2 * DAY_MS, now)
         wait, lost = min(REPOST_MS << self._losses, DAY_MS), []
@@ -121,8 +121,8 @@ class Catalogue:
             self._losses, self._last_loss = self._losses + 1, now
         for name in sorted(sizes.keys() - self.entries.keys()):
             if kind := kind_of(name):
-                status = Status.UNREAD if sizes[name] <= FILE_BYTES else Status.FOREIGN
-                self.put(Entry(name, kind, min(sizes[name], 2**53), now, status))
+                status = FileStatus.UNREAD if sizes[name] <= FILE_BYTES else FileStatus.FOREIGN
+                self.put(CatalogueEntry(name, kind, min(sizes[name], 2**53), now, status))
         return lost
 
 
@@ -131,5 +131,5 @@ def is_within(since: int, span: int, now: int) -> bool:
     return 0 <= now - since < span
 
 
-def _is_awaited(entry: Entry) -> bool:
-    return entry.kind is Kind.PART or bool(entry.contents.records)
+def _is_awaited(entry: CatalogueEntry) -> bool:
+    return entry.kind is FileKind.PART or bool(entry.contents.records)

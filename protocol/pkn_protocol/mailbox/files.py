@@ -19,12 +19,12 @@ from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import SEAL_BYTES
 from pkn_protocol.records.signing import SIGNATURE_BYTES, Ed25519Key, SigningKey, is_valid_public_key, verify
 from pkn_protocol.teams.changes import CHANGE_BYTES
-from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
 FILE_BYTES = 32 * 1024 * 1024
 """Room for a letter with a full log. A larger file is never read."""
-MOST_NAMED = 4096
+MAX_FILE_NAMES = 4096
 """Files in one list of names."""
 NAME_BYTES = 48
 _MAGIC = b"pkn mailbox 1\n"
@@ -33,13 +33,13 @@ _FIELDS_BYTES = 1024 * 1024
 """Of one CBOR map. All that is longer lies in frames, which cannot unfold in memory."""
 _MARK_BYTES = 8
 _SLOT_BYTES = CID_BYTES + 2 * KEY_BYTES + SEAL_BYTES
-_MOST_SLOTS = 16_384
+_MAX_SLOTS = 16_384
 _LENGTH_BYTES = 4
 _ONCE = bytes(24)
 """The nonce of all boxes. Each key seals one plaintext."""
 
 
-class Kind(StrEnum):
+class FileKind(StrEnum):
     LETTER = "letter"
     NOTICE = "notice"
     PACK = "pack"
@@ -49,7 +49,7 @@ class Kind(StrEnum):
     PART = "part"
 
 
-_NAME = re.compile(rf"({'|'.join(Kind)})-[0-9a-f]{{32}}\.pkn")
+_NAME = re.compile(rf"({'|'.join(FileKind)})-[0-9a-f]{{32}}\.pkn")
 
 
 class BadFile(ValueError):
@@ -99,26 +99,26 @@ class Slot:
 
 
 @value_class
-class Signer:
+class FileSigner:
     key: SigningKey
     device_record: bytes
 
 
-def kind_of(name: str) -> Kind | None:
+def kind_of(name: str) -> FileKind | None:
     """Tell a file's kind by its name; None for other programs' files and conflict copies."""
     found = _NAME.fullmatch(name)
-    return Kind(found[1]) if found else None
+    return FileKind(found[1]) if found else None
 
 
-def name_of(kind: Kind, data: bytes) -> str:
+def name_of(kind: FileKind, data: bytes) -> str:
     return f"{kind}-{sha256(data).hexdigest()[:32]}.pkn"
 
 
 def seal_file(
-    kind: Kind,
+    kind: FileKind,
     cover: Cover,
     body: Sequence[bytes],
-    signer: Signer,
+    signer: FileSigner,
     seed: bytes,
     *,
     secrets: Sequence[bytes] = (),
@@ -146,20 +146,20 @@ def seal_file(
     )
 
 
-class Envelope:
+class SealedFile:
     """A file that is being opened. The constructor and all methods raise BadFile, and nothing else."""
 
-    def __init__(self, kind: Kind, data: bytes) -> None:
+    def __init__(self, kind: FileKind, data: bytes) -> None:
         if not data.startswith(_MAGIC) or len(data) > FILE_BYTES:
             raise BadFile("no file of this version")
         with decoding():
             self._header, self._cover, self._box = split_frames(data, 3, start=len(_MAGIC))
             nonce, marks, slots = split_frames(self._header, 3)
-        if not is_valid_public_key(nonce) or len(marks) != _MARK_BYTES * (3 if kind is Kind.PACK else 1):
+        if not is_valid_public_key(nonce) or len(marks) != _MARK_BYTES * (3 if kind is FileKind.PACK else 1):
             raise BadFile("the header does not fit the kind")
         self.kind = kind
         self.lock = Lock(nonce, tuple(split_evenly(marks, _MARK_BYTES, 3)))
-        self._slots = split_evenly(slots, _SLOT_BYTES, _MOST_SLOTS)
+        self._slots = split_evenly(slots, _SLOT_BYTES, _MAX_SLOTS)
 
     def open_slot(self, keys: Iterable[Ed25519Key]) -> Slot | None:
         for key in keys:
@@ -184,8 +184,8 @@ class Envelope:
                 author,
                 device,
                 fields.integer("time", 0, TIME_MOST),
-                fields.records("heads", MOST_CHANGES),
-                fields.texts("replaces", MOST_NAMED, NAME_BYTES),
+                fields.records("heads", MAX_CHANGES),
+                fields.texts("replaces", MAX_FILE_NAMES, NAME_BYTES),
                 fields.bytes("digest", 0, KEY_BYTES),
             )
 
@@ -271,5 +271,5 @@ def _mark(nonce: bytes, secret: bytes) -> bytes:
     return derive(b"mark", nonce, secret)[:_MARK_BYTES]
 
 
-def _signed(kind: Kind, secret: bytes, header: bytes, fields: bytes, box: bytes) -> bytes:
+def _signed(kind: FileKind, secret: bytes, header: bytes, fields: bytes, box: bytes) -> bytes:
     return _CONTEXT + derive(kind.encode(), secret, header, fields, sha256(box).digest())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_protocol.mailbox.files import Kind, derive, join_frames, name_of, seal, split_frames, unseal
+from pkn_protocol.mailbox.files import FileKind, derive, join_frames, name_of, seal, split_frames, unseal
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import chunk_count, stored_size
 
@@ -21,7 +21,7 @@ def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
         return ()
     # The manifest is the first block.
     numbers = range(chunks // PART_BLOCKS + 1)
-    return tuple(name_of(Kind.PART, _key(circle, payload, number)) for number in numbers)
+    return tuple(name_of(FileKind.PART, _key(circle, payload, number)) for number in numbers)
 
 
 def seal_part(circle: str, payload: Payload, number: int, blocks: Sequence[bytes]) -> bytes:

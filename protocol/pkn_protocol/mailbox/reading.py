@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, Entry, Status, is_within
-from pkn_protocol.mailbox.files import Cover, Kind, derive
-from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
+from pkn_protocol.mailbox.catalogue import DAY_MS, MINUTE_MS, CatalogueEntry, FileStatus, is_within
+from pkn_protocol.mailbox.files import Cover, FileKind, derive
+from pkn_protocol.mailbox.shelf import File, MailboxLocalState, Shelf
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import is_disputed
@@ -16,12 +16,12 @@ from pkn_protocol.teams.team import Team
 
 SETTLE_MS = 5 * MINUTE_MS
 """Wait before the removal of an admin is believed, so that the other side's letter can arrive."""
-LETTERS = (Kind.LETTER, Kind.NOTICE)
+LETTERS = (FileKind.LETTER, FileKind.NOTICE)
 
 
 class OpenLetter(Protocol):
     @property
-    def entry(self) -> Entry: ...
+    def entry(self) -> CatalogueEntry: ...
     @property
     def cover(self) -> Cover: ...
     @property
@@ -48,28 +48,28 @@ def cover_secrets(teams: Iterable[Team]) -> set[bytes]:
 
 
 def unopened(
-    entries: Iterable[Entry],
-    kinds: Collection[Kind],
+    entries: Iterable[CatalogueEntry],
+    kinds: Collection[FileKind],
     covers: Collection[bytes],
     keys: Collection[bytes],
     now: int,
-) -> list[Entry]:
+) -> list[CatalogueEntry]:
     """List the new files, and those that these secrets open further than before."""
 
-    def opens(entry: Entry) -> bool:
-        if entry.status is not Status.LOCKED or entry.lock is None:
-            return entry.status < Status.FOREIGN
+    def opens(entry: CatalogueEntry) -> bool:
+        if entry.status is not FileStatus.LOCKED or entry.lock is None:
+            return entry.status < FileStatus.FOREIGN
         if entry.cover is None:
             return entry.lock.cover_secret(covers) is not None
-        is_ours = entry.kind is Kind.PACK and entry.cover.secret in covers
+        is_ours = entry.kind is FileKind.PACK and entry.cover.secret in covers
         return is_ours and entry.lock.body_secrets(keys) is not None
 
     return [one for one in entries if one.kind in kinds and one.is_readable(now) and opens(one)]
 
 
-def files_to_check(entries: Iterable[Entry], device: DeviceId, now: int) -> list[Entry]:
+def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int) -> list[CatalogueEntry]:
     """List the own files that are read again each day: no receipt passes between a guest and members."""
-    kinds = (*LETTERS, Kind.KNOCK, Kind.REFUSAL)
+    kinds = (*LETTERS, FileKind.KNOCK, FileKind.REFUSAL)
     own = [one for one in entries if one.kind in kinds and one.cover and one.cover.device == device]
     replaced = {name for one in own if one.cover for name in one.cover.replaces}
     return [
@@ -84,11 +84,13 @@ def letter_basis(teams: Iterable[Team]) -> bytes:
     return derive(b"logs", *sorted(head for team in teams for head in team.log.heads))
 
 
-def letters_to_judge(entries: Iterable[Entry], teams: Collection[Team], now: int) -> list[Entry]:
+def letters_to_judge(
+    entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
+) -> list[CatalogueEntry]:
     """List the open letters that may give more, now that a log has changed (rule 1)."""
     basis = letter_basis(teams)
 
-    def has_more(entry: Entry, cover: Cover) -> bool:
+    def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
         team = next((one for one in teams if cover.secret in one.log), None)
         if team is None or not all(one in team.log for one in cover.heads):
             return True
@@ -97,12 +99,15 @@ def letters_to_judge(entries: Iterable[Entry], teams: Collection[Team], now: int
     return [
         one
         for one in entries
-        if one.kind in LETTERS and one.status is Status.OPEN and one.basis != basis and one.is_readable(now)
+        if one.kind in LETTERS
+        and one.status is FileStatus.OPEN
+        and one.basis != basis
+        and one.is_readable(now)
         if one.cover and has_more(one, one.cover)
     ]
 
 
-def has_given_all(here: Standpoint, cover: Cover, keys: Iterable[bytes]) -> bool:
+def has_given_all(here: MailboxLocalState, cover: Cover, keys: Iterable[bytes]) -> bool:
     """Tell, after its judgement, whether a letter's changes, keys and records were all taken."""
     is_held = all(one in here.team.log for one in cover.heads) and set(here.team.epochs.values()).issuperset(
         keys
@@ -140,23 +145,23 @@ def order_letters(held: ChangeLog, letters: Sequence[L], now: int) -> Hearing[L]
     return Hearing([*ordinary, disputed, *stolen])
 
 
-def may_take(here: Standpoint, cover: Cover) -> bool:
+def may_take(here: MailboxLocalState, cover: Cover) -> bool:
     """Tell whether a pack's records go to the store (rule 3). Others are only searched for erased ones."""
     return here.is_member and here.takes_part and here.counts(cover.author, cover.device)
 
 
-def pack_basis(here: Standpoint, cover: Cover, lacking: Collection[Cid]) -> bytes:
+def pack_basis(here: MailboxLocalState, cover: Cover, lacking: Collection[Cid]) -> bytes:
     return derive(b"pack", here.basis, bytes([may_take(here, cover)]), *sorted(lacking))
 
 
-def packs_to_retry(shelf: Shelf) -> list[Entry]:
+def packs_to_retry(shelf: Shelf) -> list[CatalogueEntry]:
     """List the packs with records that are not held, and about which the store may now say more."""
     here, current = shelf.here, {one.name for one in shelf.packs}
     # A replaced pack is the last trace of its erased records' parts.
     packs = [
         one
-        for one in shelf.of_kind(Kind.PACK)
-        if one.name in current or (one.entry.status is Status.OPEN and not shelf.has_taken(one))
+        for one in shelf.of_kind(FileKind.PACK)
+        if one.name in current or (one.entry.status is FileStatus.OPEN and not shelf.has_taken(one))
     ]
     return [
         one.entry
@@ -171,19 +176,19 @@ def unread_packs(shelf: Shelf) -> list[File]:
     """List the packs in which former members left records, which an admin may accept."""
     return [
         one
-        for one in shelf.of_kind(Kind.PACK)
-        if one.entry.status is Status.OPEN and shelf.is_listed(one.name) and shelf.is_unread(one)
+        for one in shelf.of_kind(FileKind.PACK)
+        if one.entry.status is FileStatus.OPEN and shelf.is_listed(one.name) and shelf.is_unread(one)
     ]
 
 
 def locked_packs(shelf: Shelf) -> list[File]:
     """List the packs of former members under a key that has not reached this machine."""
-    packs = shelf.of_kind(Kind.PACK) if shelf.here.team.has_past(shelf.here.me) else []
+    packs = shelf.of_kind(FileKind.PACK) if shelf.here.team.has_past(shelf.here.me) else []
     replaced = {name for one in packs for name in shelf.replaced_by(one)}
     return [
         one
         for one in packs
-        if one.entry.status is Status.LOCKED and shelf.is_unread(one) and one.name not in replaced
+        if one.entry.status is FileStatus.LOCKED and shelf.is_unread(one) and one.name not in replaced
     ]
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pkn_protocol.mailbox.bodies import Knock, Receipt, Refusal
-from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
-from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind
+from pkn_protocol.mailbox.bodies import Knock, MailboxReceipt, Refusal
+from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
+from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind
 from pkn_protocol.mailbox.shelf import File, Shelf
 from pkn_protocol.mailbox.writing import KEPT_MS, posted_records
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -14,7 +14,7 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 
 
-def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, Receipt] | None:
+def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
     """Keep one receipt for this device. It is written again each day, and when it has news."""
     here = shelf.here
     # Also while somebody is due: an admin's machine removes them only after a comparison.
@@ -31,11 +31,13 @@ def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, Receipt
     others = [one for one in sound if one.cover.author != here.me]
     new = [one.name for one in others if one.name not in named and shelf.has_taken(one)]
     before = {name for _, said in own for name in said.seen}
-    seen = [*(one.name for one in others if one.name in before), *new][:MOST_NAMED]
+    seen = [*(one.name for one in others if one.name in before), *new][:MAX_FILE_NAMES]
     leaves = tuple(sorted(seat.id for seat, _ in shelf.log.seats(here.me))) if here.is_leaving else ()
     posted = {one.name for one in sound if leaves and one.cover.author == here.me}
-    last = sorted(posted.difference(named, shelf.damaged))[:MOST_NAMED]
-    damaged = sorted(name for name, one in shelf.entries.items() if one.status is Status.RUINED)[:MOST_NAMED]
+    last = sorted(posted.difference(named, shelf.damaged))[:MAX_FILE_NAMES]
+    damaged = sorted(name for name, one in shelf.entries.items() if one.status is FileStatus.RUINED)[
+        :MAX_FILE_NAMES
+    ]
     if len(own) == 1:
         [(file, said)] = own
         # A leaver's daily receipt would begin the admin's wait anew.
@@ -43,8 +45,8 @@ def plan_receipt(shelf: Shelf, agent: str | None = None) -> tuple[Cover, Receipt
         names_all = before >= set(seen) and set(said.damaged) >= set(damaged) and set(said.last) >= set(last)
         if is_good and names_all and (said.refused, said.leaves, said.agent) == (here.refused, leaves, agent):
             return None
-    replaces = tuple(one.name for one in shelf.own(Kind.RECEIPT))[-MOST_NAMED:]
-    receipt = Receipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged), agent)
+    replaces = tuple(one.name for one in shelf.own(FileKind.RECEIPT))[-MAX_FILE_NAMES:]
+    receipt = MailboxReceipt(tuple(seen), here.refused, leaves, tuple(last), tuple(damaged), agent)
     return here.make_cover(replaces), receipt
 
 
@@ -69,7 +71,7 @@ def agents(shelf: Shelf) -> dict[DeviceId, str]:
 
 def comparisons(shelf: Shelf) -> dict[tuple[AuthorId, DeviceId], int]:
     """Find the times at which other members' devices had no change that this machine lacks."""
-    files = [one for one in witnesses(shelf) if one.entry.kind is not Kind.NOTICE]
+    files = [one for one in witnesses(shelf) if one.entry.kind is not FileKind.NOTICE]
     ahead = {one.cover.device for one in files if not shelf.knows_heads(one)}
     return last_heard(one for one in files if one.cover.device not in ahead)
 
@@ -91,7 +93,7 @@ def delivered_records(shelf: Shelf) -> set[Cid]:
     seen = {name for file, said in shelf.receipts if file.cover.author != me for name in said.seen}
     packs = [
         one
-        for one in shelf.of_kind(Kind.PACK)
+        for one in shelf.of_kind(FileKind.PACK)
         if one.name in seen or (one.is_sound and one.cover.author != me)
     ]
     filled = frozenset[Cid]().union(*(one.entry.contents.filled for one in packs))
@@ -105,12 +107,12 @@ def delivered_records(shelf: Shelf) -> set[Cid]:
 
 def refusing_members(shelf: Shelf) -> dict[AuthorId, bool]:
     """Tell of each other person whether their latest receipt refuses the user's removals."""
-    me, files = shelf.here.me, sorted(shelf.current(Kind.RECEIPT), key=lambda one: one.cover.time)
+    me, files = shelf.here.me, sorted(shelf.current(FileKind.RECEIPT), key=lambda one: one.cover.time)
     # A void receipt counts too: its signer may be the one whom the user has removed.
     return {
         one.cover.author: me in one.entry.message.refused
         for one in files
-        if isinstance(one.entry.message, Receipt)
+        if isinstance(one.entry.message, MailboxReceipt)
         and one.cover.author != me
         and shelf.log.all_seats(one.cover.author)
     }
@@ -122,7 +124,7 @@ def leavers(shelf: Shelf) -> list[AuthorId]:
     if not _admits(shelf):
         return []
     asking = [(file, said) for file, said in shelf.receipts if said.leaves]
-    taken = [one for one in shelf.of_kind(Kind.PACK) if asking and one.is_sound and shelf.has_taken(one)]
+    taken = [one for one in shelf.of_kind(FileKind.PACK) if asking and one.is_sound and shelf.has_taken(one)]
     names = {name for one in taken for name in (one.name, *one.cover.replaces)}
     return sorted(
         {
@@ -158,23 +160,27 @@ def is_late(team: Team, link: bytes, now: int) -> bool:
     return not is_suspended and is_within(until, KEPT_MS, now)
 
 
-def own_knocks(entries: Iterable[Entry], link: bytes, device: DeviceId) -> set[str]:
+def own_knocks(entries: Iterable[CatalogueEntry], link: bytes, device: DeviceId) -> set[str]:
     """Name a guest's knocks. A guest without any knocks again."""
     return {
         one.name
         for one in entries
-        if one.kind is Kind.KNOCK and one.cover and (one.cover.secret, one.cover.device) == (link, device)
+        if one.kind is FileKind.KNOCK and one.cover and (one.cover.secret, one.cover.device) == (link, device)
     }
 
 
 def has_lost_letter(
-    log: ChangeLog, device: DeviceId, removal: Cid, lost: Iterable[Entry], listed: Iterable[Entry]
+    log: ChangeLog,
+    device: DeviceId,
+    removal: Cid,
+    lost: Iterable[CatalogueEntry],
+    listed: Iterable[CatalogueEntry],
 ) -> bool:
     """Tell whether a listing has lost the last of a device's letters that had a removal."""
 
-    def has_removal(entry: Entry) -> bool:
+    def has_removal(entry: CatalogueEntry) -> bool:
         cover = entry.cover
-        if entry.kind is not Kind.LETTER or cover is None or cover.device != device:
+        if entry.kind is not FileKind.LETTER or cover is None or cover.device != device:
             return False
         return any(one == removal or (one in log and log.knows(one, removal)) for one in cover.heads)
 

@@ -7,9 +7,9 @@ from dataclasses import field
 from functools import cached_property
 from typing import NamedTuple
 
-from pkn_protocol.mailbox.bodies import Receipt
-from pkn_protocol.mailbox.catalogue import Entry, Status
-from pkn_protocol.mailbox.files import Cover, Kind
+from pkn_protocol.mailbox.bodies import MailboxReceipt
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
+from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
@@ -28,7 +28,7 @@ class Holding(NamedTuple):
 
 
 @value_class
-class Standpoint:
+class MailboxLocalState:
     """A machine's knowledge of one circle. Times are in ms since 1970."""
 
     team: Team
@@ -75,7 +75,7 @@ class File(NamedTuple):
     """An entry whose cover is open."""
 
     name: str
-    entry: Entry
+    entry: CatalogueEntry
     cover: Cover
     is_sound: bool
 
@@ -83,7 +83,7 @@ class File(NamedTuple):
 class Shelf:
     """A snapshot. Missing packs count as present while the catalogue waits for them."""
 
-    def __init__(self, here: Standpoint, entries: Mapping[str, Entry]) -> None:
+    def __init__(self, here: MailboxLocalState, entries: Mapping[str, CatalogueEntry]) -> None:
         self.here, self.entries, self.log = here, dict(entries), here.team.log
         self.files = {
             name: File(name, one, cover, here.counts(cover.author, cover.device))
@@ -91,10 +91,10 @@ class Shelf:
             if (cover := one.cover) and cover.secret in self.log
         }
 
-    def of_kind(self, kind: Kind) -> list[File]:
+    def of_kind(self, kind: FileKind) -> list[File]:
         return [one for one in self.files.values() if one.entry.kind is kind]
 
-    def own(self, kind: Kind) -> list[File]:
+    def own(self, kind: FileKind) -> list[File]:
         return [one for one in self.of_kind(kind) if one.cover.device == self.here.device]
 
     def knows_heads(self, file: File) -> bool:
@@ -108,13 +108,15 @@ class Shelf:
             for name in (() if file.entry.missing_since else file.cover.replaces)
             if (old := self.files.get(name))
             and old.entry.kind is kind
-            and (file.is_sound if kind is Kind.PACK else old.cover.device == file.cover.device)
+            and (file.is_sound if kind is FileKind.PACK else old.cover.device == file.cover.device)
         ]
 
-    def current(self, kind: Kind) -> list[File]:
+    def current(self, kind: FileKind) -> list[File]:
         """List the unreplaced files of a kind. Packs count only if they are open."""
         files = [
-            one for one in self.of_kind(kind) if kind is not Kind.PACK or one.entry.status is Status.OPEN
+            one
+            for one in self.of_kind(kind)
+            if kind is not FileKind.PACK or one.entry.status is FileStatus.OPEN
         ]
         replaced = {name for one in files for name in self.replaced_by(one)}
         return [one for one in files if one.name not in replaced]
@@ -122,7 +124,7 @@ class Shelf:
     def is_listed(self, name: str) -> bool:
         return name in self.entries and not self.entries[name].missing_since
 
-    def lacking(self, entry: Entry) -> frozenset[Cid]:
+    def lacking(self, entry: CatalogueEntry) -> frozenset[Cid]:
         """Find the records of a pack that this machine lacks, or whose payload it lacks."""
         held, contents = self.here.held, entry.contents
         empty = (one for one in contents.filled if one in held and held[one].is_here is False)
@@ -130,27 +132,28 @@ class Shelf:
 
     def has_taken(self, pack: File) -> bool:
         return (
-            pack.entry.status is Status.OPEN and self.lacking(pack.entry) <= pack.entry.contents.erased.keys()
+            pack.entry.status is FileStatus.OPEN
+            and self.lacking(pack.entry) <= pack.entry.contents.erased.keys()
         )
 
     def is_unread(self, file: File) -> bool:
         """Tell whether a file is a former member's pack that may have the only copy of a record."""
         author, device = file.cover.author, file.cover.device
-        if file.is_sound or file.entry.kind is not Kind.PACK or self.here.is_removed(author, device):
+        if file.is_sound or file.entry.kind is not FileKind.PACK or self.here.is_removed(author, device):
             return False
         return not self.has_taken(file)
 
     @cached_property
     def packs(self) -> list[File]:
-        return self.current(Kind.PACK)
+        return self.current(FileKind.PACK)
 
     @cached_property
-    def receipts(self) -> list[tuple[File, Receipt]]:
+    def receipts(self) -> list[tuple[File, MailboxReceipt]]:
         """The sound, unreplaced receipts."""
         return [
             (one, one.entry.message)
-            for one in self.current(Kind.RECEIPT)
-            if one.is_sound and isinstance(one.entry.message, Receipt)
+            for one in self.current(FileKind.RECEIPT)
+            if one.is_sound and isinstance(one.entry.message, MailboxReceipt)
         ]
 
     @cached_property
@@ -166,7 +169,7 @@ class Shelf:
     def needs_part(self, name: str) -> bool:
         """Tell whether a holder writes a part. Its bytes are always the same, so that loses nothing."""
         entry = self.entries.get(name)
-        if entry is None or entry.status not in (Status.UNREAD, Status.OPEN):
+        if entry is None or entry.status not in (FileStatus.UNREAD, FileStatus.OPEN):
             return True
         return entry.checked < self.damaged.get(name, 0) <= self.here.now
 
@@ -175,8 +178,8 @@ class Shelf:
         """The members who know more changes, and leave this device out of their letter (rule 5)."""
         return frozenset(
             one.cover.author
-            for one in self.current(Kind.LETTER)
-            if one.is_sound and one.entry.status is Status.LOCKED and not self.knows_heads(one)
+            for one in self.current(FileKind.LETTER)
+            if one.is_sound and one.entry.status is FileStatus.LOCKED and not self.knows_heads(one)
         )
 
     @property

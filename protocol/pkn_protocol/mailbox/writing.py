@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import field, replace
 from typing import TypeVar
 
-from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
-from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind, derive
-from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
+from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
+from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive
+from pkn_protocol.mailbox.shelf import File, MailboxLocalState, Shelf
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Lost
 from pkn_protocol.values import value_class
@@ -28,7 +28,7 @@ MERGED = 16
 """So many packs of one epoch and size become one."""
 _SIZES = (64 * 1024, 512 * 1024)
 """Limits of the sizes that are merged. So a record is written at most three times."""
-_MOST_DEVICES = 16
+_MAX_DEVICES_PER_PERSON = 16
 """Of one person, who must not be able to make all letters too large."""
 
 
@@ -36,7 +36,7 @@ _MOST_DEVICES = 16
 class LetterPlan:
     """A letter or notice with the changes up to its heads. `keys` has the epochs for each public key."""
 
-    kind: Kind
+    kind: FileKind
     cover: Cover
     keys: Mapping[bytes, Sequence[bytes]]
     records: tuple[Cid, ...] = ()
@@ -73,12 +73,12 @@ class Turn:
     def has_come(self, now: int) -> bool:
         return bool(self._since) and not is_within(self._since, self._span, now)
 
-    def follow(self, now: int, *, waits: bool, members: int, chance: float) -> int | None:
+    def follow(self, now: int, *, waits: bool, members: int, random: float) -> int | None:
         """Note whether work waits after the round that began at `now`, and return the time of its turn."""
         if self.has_come(now):
             self._since = 0
         if waits and not self._since:
-            self.wait(now, int(chance * members * TURN_MS))
+            self.wait(now, int(random * members * TURN_MS))
         return self._since + self._span if waits else None
 
 
@@ -95,19 +95,19 @@ def plan_letters(shelf: Shelf) -> list[LetterPlan]:
     records = here.records if here.is_member else ()
     digest = derive(b"digest", *sorted(team.log.heads), *records, *(to + b"".join(keys[to]) for to in keys))
     plans = []
-    current = [one for one in shelf.current(Kind.LETTER) if one.cover.device == here.device]
+    current = [one for one in shelf.current(FileKind.LETTER) if one.cover.device == here.device]
     if [one.cover.digest for one in current] != [digest] or current[0].name in shelf.damaged:
-        own = sorted(shelf.own(Kind.LETTER), key=lambda one: one.entry.found)[-MOST_NAMED:]
+        own = sorted(shelf.own(FileKind.LETTER), key=lambda one: one.entry.found)[-MAX_FILE_NAMES:]
         cover = here.make_cover(tuple(one.name for one in own), digest=digest)
-        plans.append(LetterPlan(Kind.LETTER, cover, keys, records))
-    written = {one.cover.digest for one in shelf.own(Kind.NOTICE)}
+        plans.append(LetterPlan(FileKind.LETTER, cover, keys, records))
+    written = {one.cover.digest for one in shelf.own(FileKind.NOTICE)}
     for person in sorted(team.former) if here.is_member else ():
         heads = team.log.heads_for(person)
         if _is_recent(here, [one for one in heads if team.log[one].author == here.me]):
             digest = derive(b"digest", person, *sorted(heads))
             if digest not in written:
                 cover = here.make_cover(heads=heads, digest=digest)
-                plans.append(LetterPlan(Kind.NOTICE, cover, dict.fromkeys(_recipients(here, person), ())))
+                plans.append(LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(_recipients(here, person), ())))
     return plans
 
 
@@ -122,12 +122,12 @@ def plan_move_notices(shelf: Shelf) -> list[LetterPlan]:
     guests.update(one for one in people for seat, _ in log.all_seats(one) if not log.knows(seat.id, move))
     # A lost device may have made them believe that they are out.
     misled = people if any(not log.knows(move, one.id) for one, _ in log.acts(Lost)) else set()
-    plans, written = [], {one.cover.digest for one in shelf.own(Kind.NOTICE)}
+    plans, written = [], {one.cover.digest for one in shelf.own(FileKind.NOTICE)}
     for readers, heads in ((earlier, {move}), ((guests - earlier | misled) & people, {move, *log.heads})):
         keys = [key for person in sorted(readers) for key in _recipients(here, person)]
         if keys and (digest := derive(b"digest", *sorted(heads), *keys)) not in written:
             cover = here.make_cover(heads=heads, digest=digest)
-            plans.append(LetterPlan(Kind.NOTICE, cover, dict.fromkeys(keys, ())))
+            plans.append(LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(keys, ())))
     return plans
 
 
@@ -137,9 +137,11 @@ def plan_update_notice(shelf: Shelf) -> list[LetterPlan]:
     if update is None or not here.is_member or here.me not in here.team.admins:
         return []
     keys = [key for person in sorted(here.team.people) for key in _recipients(here, person)]
-    if (digest := derive(b"digest", update, *keys)) in {file.cover.digest for file in shelf.own(Kind.NOTICE)}:
+    if (digest := derive(b"digest", update, *keys)) in {
+        file.cover.digest for file in shelf.own(FileKind.NOTICE)
+    }:
         return []
-    return [LetterPlan(Kind.NOTICE, here.make_cover(digest=digest), dict.fromkeys(keys, ()))]
+    return [LetterPlan(FileKind.NOTICE, here.make_cover(digest=digest), dict.fromkeys(keys, ()))]
 
 
 def plan_posting(shelf: Shelf, *, has_turn: bool, limit: int | None = None) -> Posting:
@@ -198,7 +200,7 @@ def posted_records(shelf: Shelf, packs: Iterable[File]) -> set[Cid]:
     return found
 
 
-def mark_void(shelf: Shelf) -> list[Entry]:
+def mark_void(shelf: Shelf) -> list[CatalogueEntry]:
     """Start or stop the clock of the files that have become void or sound."""
     return [
         replace(one.entry, void_since=0 if one.is_sound else shelf.here.now)
@@ -213,7 +215,9 @@ def plan_deletions(shelf: Shelf) -> list[str]:
     if not (shelf.may_write and here.takes_part):
         return []
     ruined = {
-        name for name, one in shelf.entries.items() if (one.kind, one.status) == (Kind.PACK, Status.RUINED)
+        name
+        for name, one in shelf.entries.items()
+        if (one.kind, one.status) == (FileKind.PACK, FileStatus.RUINED)
     }
     for file in shelf.files.values():
         entry, is_own = file.entry, file.cover.device == here.device
@@ -225,17 +229,20 @@ def plan_deletions(shelf: Shelf) -> list[str]:
         elif (
             is_own
             and is_old
-            and (entry.kind is Kind.NOTICE or (entry.kind, entry.status) == (Kind.PACK, Status.LOCKED))
+            and (
+                entry.kind is FileKind.NOTICE
+                or (entry.kind, entry.status) == (FileKind.PACK, FileStatus.LOCKED)
+            )
         ):
             due.add(file.name)
         # A sync client may carry the writer's deletion before the upload.
-        elif not is_own or is_old or entry.kind is Kind.RECEIPT:
+        elif not is_own or is_old or entry.kind is FileKind.RECEIPT:
             due.update(shelf.replaced_by(file))
-            if entry.kind is Kind.PACK and not entry.missing_since:
+            if entry.kind is FileKind.PACK and not entry.missing_since:
                 due.update(ruined.intersection(file.cover.replaces))
     for entry in shelf.entries.values():
         if entry.cover and (link := here.team.links.get(entry.cover.secret)):
-            is_answered = entry.kind is Kind.KNOCK and entry.cover.device == here.device
+            is_answered = entry.kind is FileKind.KNOCK and entry.cover.device == here.device
             if is_answered or here.now - max(entry.found, link[0]) >= KEPT_MS:
                 due.add(entry.name)
     parts = {
@@ -256,7 +263,7 @@ def _postable(shelf: Shelf) -> set[Cid]:
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
     hidden = {
         cid
-        for pack in shelf.of_kind(Kind.PACK)
+        for pack in shelf.of_kind(FileKind.PACK)
         for cid, key in (pack.entry.contents.gone.items() if pack.is_sound else ())
         if cid in here.held
         if is_within(pack.entry.found, DAY_MS, here.now) or (key in log and not log.may_read(here.me, key))
@@ -320,7 +327,7 @@ def _in_packs(things: Iterable[T], size_of: Callable[[T], int], limit: int | Non
     some: list[T] = []
     total = 0
     for thing in things:
-        if some and (total + size_of(thing) > (limit or PACK_BYTES) or len(some) == MOST_NAMED):
+        if some and (total + size_of(thing) > (limit or PACK_BYTES) or len(some) == MAX_FILE_NAMES):
             yield some
             some, total = [], 0
         some.append(thing)
@@ -329,10 +336,10 @@ def _in_packs(things: Iterable[T], size_of: Callable[[T], int], limit: int | Non
         yield some
 
 
-def _recipients(here: Standpoint, person: AuthorId) -> list[bytes]:
+def _recipients(here: MailboxLocalState, person: AuthorId) -> list[bytes]:
     devices = sorted(one for one in here.devices.get(person, ()) if not here.is_removed(person, one))
-    return [person, *devices[:_MOST_DEVICES]]
+    return [person, *devices[:_MAX_DEVICES_PER_PERSON]]
 
 
-def _is_recent(here: Standpoint, changes: Iterable[Cid]) -> bool:
+def _is_recent(here: MailboxLocalState, changes: Iterable[Cid]) -> bool:
     return any(here.now - here.arrivals.get(one, 0) < KEPT_MS for one in changes)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.drops import Drop, drop_fields, in_drops
@@ -33,7 +33,7 @@ def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> di
     return stated
 
 
-def inherit_levels(history: History, stated: Mapping[Cid, int]) -> dict[Cid, int]:
+def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[Cid, int]:
     """Give each version the greatest level that it, or any version before it, has in `stated`."""
     levels = dict(stated)
     for cid in history.oldest_first() if stated else ():
@@ -41,7 +41,9 @@ def inherit_levels(history: History, stated: Mapping[Cid, int]) -> dict[Cid, int
     return levels
 
 
-def find_late(history: History, counting: Collection[Cid], levels: Mapping[Cid, int]) -> tuple[Cid, ...]:
+def find_late(
+    history: VersionHistory, counting: Collection[Cid], levels: Mapping[Cid, int]
+) -> tuple[Cid, ...]:
     """List the versions that none of the greatest level is or follows, newest first."""
     if not (highest := max((levels.get(cid, 0) for cid in counting), default=0)):
         return ()

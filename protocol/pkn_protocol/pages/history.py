@@ -40,7 +40,7 @@ def wording_of(version: Record) -> Wording:
     return Wording(((version.id, ()),), body_of(version).title, body_of(version).tags)
 
 
-class History(Ancestry[Cid]):
+class VersionHistory(Ancestry[Cid]):
     """The held versions of an item. Drops bridge the gaps that they leave."""
 
     def __init__(self, versions: Iterable[Record], drops: Iterable[Drop] = ()) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from pkn_protocol.pages.history import History
+from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 
 
@@ -18,7 +18,7 @@ class MissedEdit(NamedTuple):
 
 
 def find_missed_edits(
-    history: History, missed: Collection[Cid], seen: set[Cid], me: AuthorId, device: DeviceId
+    history: VersionHistory, missed: Collection[Cid], seen: set[Cid], me: AuthorId, device: DeviceId
 ) -> Iterator[MissedEdit]:
     """Find the edits that this device makes drafts of. The surviving text follows the versions in `seen`."""
     own = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.age)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache
 from heapq import heappop, heappush
 
-from pkn_protocol.pages.history import History
+from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 
@@ -14,7 +14,7 @@ _COVERED = 1
 """The mark of a version that a found one follows. Each side of a walk has a higher bit."""
 
 
-class RecentHistory(History):
+class RecentHistory(VersionHistory):
     """The history of an item without drops. `versions` and `parents` have what was read so far.
 
     `number_of` gives a version a higher number than all that it follows, and 0 if it is not held. `read`

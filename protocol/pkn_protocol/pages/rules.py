@@ -17,7 +17,7 @@ from pkn_protocol.pages.erasures import (
     stated_level,
     stated_levels,
 )
-from pkn_protocol.pages.history import History, body_of, wording_of
+from pkn_protocol.pages.history import VersionHistory, body_of, wording_of
 from pkn_protocol.pages.recent import RecentHistory
 from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
 from pkn_protocol.pages.state import PAGE, ItemState, Position, Trash, Wording
@@ -35,7 +35,7 @@ ATTACHED = "attached"
 MOVED = "moved"
 """Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
 is private."""
-_MOST_NAMES = FORMER_NAMES + 2
+_MAX_NAMES = FORMER_NAMES + 2
 """The former names, the title and the file name."""
 
 
@@ -142,7 +142,7 @@ def after_version(
         stated=_position(version, state.stated, is_first=False),
         was=stated.was or state.was,
         editors=stated.editors or state.editors,
-        names=tuple(dict.fromkeys((*_names([version]), *state.names)))[:_MOST_NAMES],
+        names=tuple(dict.fromkeys((*_names([version]), *state.names)))[:_MAX_NAMES],
     )
 
 
@@ -207,18 +207,18 @@ def names_of(body: Item) -> list[bytes]:
     return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
 
 
-def _read_history(ordered: Sequence[Record], known: Knowledge) -> tuple[Rights, list[Drop], History]:
+def _read_history(ordered: Sequence[Record], known: Knowledge) -> tuple[Rights, list[Drop], VersionHistory]:
     versions = [one for one in ordered if one.is_item]
     all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
     rights = rights_of(versions, all_drops, known)
     authors: dict[Cid | None, AuthorId] = {one.id: one.author for one in versions}
     valid_drops = [one for one in all_drops if rights.may_bridge(one.record, authors.get(one.about))]
-    return rights, valid_drops, History(versions, valid_drops)
+    return rights, valid_drops, VersionHistory(versions, valid_drops)
 
 
 def _after_erasures(
     state: ItemState,
-    history: History,
+    history: VersionHistory,
     counting: dict[Cid, Record],
     admin_drops: Sequence[Drop],
     rights: Rights,
@@ -274,7 +274,7 @@ def _is_owners_notice(version: Record, rights: Rights) -> bool:
     return version.author == rights.owner and is_notice(version)
 
 
-def _heads(history: History, versions: Mapping[Cid, Record], rights: Rights) -> list[Cid]:
+def _heads(history: VersionHistory, versions: Mapping[Cid, Record], rights: Rights) -> list[Cid]:
     groups: dict[object, list[Record]] = {}
     for one in versions.values():
         groups.setdefault(rights.replacer(one), []).append(one)
@@ -288,7 +288,11 @@ def _heads(history: History, versions: Mapping[Cid, Record], rights: Rights) -> 
 
 
 def _wording(
-    history: History, heads: list[Cid], counting: Mapping[Cid, Record], valid: Sequence[Drop], rights: Rights
+    history: VersionHistory,
+    heads: list[Cid],
+    counting: Mapping[Cid, Record],
+    valid: Sequence[Drop],
+    rights: Rights,
 ) -> Wording:
     has_text, readable = rights.known.has_text, heads
     missing = {cid for cid in heads if not has_text(counting[cid])}
@@ -309,7 +313,7 @@ def _wording(
 
 
 def _merged(
-    history: History,
+    history: VersionHistory,
     readable: Sequence[Cid],
     leader: Cid,
     missing: set[Cid],
@@ -319,7 +323,9 @@ def _merged(
     return wording._replace(awaited=tuple(sorted(missing.union(wording.awaited).difference(wording.merged))))
 
 
-def _positions(history: History, order: Sequence[Cid], counting: Mapping[Cid, Record]) -> dict[Cid, Position]:
+def _positions(
+    history: VersionHistory, order: Sequence[Cid], counting: Mapping[Cid, Record]
+) -> dict[Cid, Position]:
     found: dict[Cid, Position] = {}
     for cid in order:
         parents = history.parents[cid]
@@ -364,7 +370,7 @@ def _names(newest_first: Iterable[Record]) -> tuple[bytes, ...]:
     found: dict[bytes, None] = {}
     seen = set[tuple[object, ...]]()
     for body in map(body_of, newest_first):
-        if (said := (body.title, body.name, body.formerly)) not in seen and len(found) < _MOST_NAMES:
+        if (said := (body.title, body.name, body.formerly)) not in seen and len(found) < _MAX_NAMES:
             seen.add(said)
             found |= dict.fromkeys((*names_of(body), *former_names(body.formerly)))
-    return tuple(found)[:_MOST_NAMES]
+    return tuple(found)[:_MAX_NAMES]

@@ -6,14 +6,14 @@ from collections.abc import Callable
 from enum import Enum, auto
 from typing import NamedTuple
 
-from pkn_protocol.questions.facts import People, Post, Side
+from pkn_protocol.questions.facts import KnownPeople, Post, Side
 from pkn_protocol.questions.state import progress_of, reported_on
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.referrals import ENDED, MOST_ANSWERS, PASSED_ON, REFERRED
+from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, PASSED_ON, REFERRED
 from pkn_protocol.records.rosters import name_in
 
 
-class Obstacle(Enum):
+class ForwardingObstacle(Enum):
     OLD_CARRIER = auto()
     """The go-between's program copies no replies."""
     NOT_ASKER = auto()
@@ -32,15 +32,15 @@ class Crossing(NamedTuple):
     """The person on the other side, as the carrier calls them. Releases up to 0.6 do not say."""
     relays: bool
     """The carrier's program copies enclosures."""
-    obstacle: Obstacle | None
+    obstacle: ForwardingObstacle | None
 
     @property
     def takes_consent(self) -> bool:
         """Tell whether `onward` means something on such a comment, now or when the obstacle has gone."""
-        return self.obstacle not in (Obstacle.OLD_CARRIER, Obstacle.NOT_ASKER)
+        return self.obstacle not in (ForwardingObstacle.OLD_CARRIER, ForwardingObstacle.NOT_ASKER)
 
 
-def crossing_of(side: Side, people: People, about: Cid, written: Cid | None = None) -> Crossing | None:
+def crossing_of(side: Side, people: KnownPeople, about: Cid, written: Cid | None = None) -> Crossing | None:
     """Find the way of the user's comment that is `about` a version or comment. None if it has no other side.
 
     `written` is that comment's name, if it exists already.
@@ -56,9 +56,9 @@ def crossing_of(side: Side, people: People, about: Cid, written: Cid | None = No
         return None
     speaker = copy.comment.speaker
     if side.owner != people.me:
-        return Crossing(copy.author, speaker, relays=False, obstacle=Obstacle.NOT_ASKER)
+        return Crossing(copy.author, speaker, relays=False, obstacle=ForwardingObstacle.NOT_ASKER)
     if speaker is None:
-        return Crossing(copy.author, None, relays=False, obstacle=Obstacle.OLD_CARRIER)
+        return Crossing(copy.author, None, relays=False, obstacle=ForwardingObstacle.OLD_CARRIER)
     has_ended = side.has_ended or _has_ended(side, copy)
     obstacle = _obstacle(side, people, copy.author, written, has_ended=has_ended)
     return Crossing(copy.author, speaker, relays=True, obstacle=obstacle)
@@ -67,7 +67,7 @@ def crossing_of(side: Side, people: People, about: Cid, written: Cid | None = No
 def onward_posts(side: Side, writer: AuthorId) -> dict[Cid, Post]:
     """Select a person's first comments for the other side. Later ones are not copied."""
     posts = [post for post in side.posts.values() if post.author == writer and post.comment.onward]
-    return {post.name: post for post in posts[:MOST_ANSWERS]}
+    return {post.name: post for post in posts[:MAX_ANSWERS]}
 
 
 def addressee_of(side: Side, copy: Post) -> AuthorId | None:
@@ -80,7 +80,7 @@ def addressee_of(side: Side, copy: Post) -> AuthorId | None:
 
 def first_above(side: Side, start: Cid, fits: Callable[[Post], bool]) -> Post | None:
     """Find the first comment that fits, from `start` up its thread. Edits could make a circle."""
-    for _ in range(MOST_ANSWERS + 1):
+    for _ in range(MAX_ANSWERS + 1):
         post = side.posts.get(start)
         if post is None or fits(post):
             return post
@@ -89,15 +89,15 @@ def first_above(side: Side, start: Cid, fits: Callable[[Post], bool]) -> Post | 
 
 
 def _obstacle(
-    side: Side, people: People, carrier: AuthorId, written: Cid | None, *, has_ended: bool
-) -> Obstacle | None:
+    side: Side, people: KnownPeople, carrier: AuthorId, written: Cid | None, *, has_ended: bool
+) -> ForwardingObstacle | None:
     team = side.audience if name_in(side.audience or "") else None
     if team and (team not in people.circles or carrier not in people.readers(team)):
-        return Obstacle.CARRIER_LEFT
+        return ForwardingObstacle.CARRIER_LEFT
     if has_ended:
-        return Obstacle.ENDED
+        return ForwardingObstacle.ENDED
     sent = onward_posts(side, people.me)
-    return Obstacle.LIMIT if written not in sent and len(sent) >= MOST_ANSWERS else None
+    return ForwardingObstacle.LIMIT if written not in sent and len(sent) >= MAX_ANSWERS else None
 
 
 def _has_ended(question: Side, copy: Post) -> bool:

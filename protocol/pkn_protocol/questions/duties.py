@@ -12,16 +12,16 @@ from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.crossing import first_above, onward_posts
-from pkn_protocol.questions.facts import People, Post, Side
+from pkn_protocol.questions.facts import KnownPeople, Post, Side
 from pkn_protocol.questions.state import state_of
 from pkn_protocol.questions.thread import surplus_copies
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import ENDED, MOST_ANSWERS, REFERRED, original_of, referral_in
+from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, REFERRED, original_of, referral_in
 from pkn_protocol.values import value_class
 
-MAX_COPIES = 6 * MOST_ANSWERS
+MAX_COPIES = 6 * MAX_ANSWERS
 """For one referral, replies and edits included. Each is news to its readers."""
 PRIVATE = "private"
 
@@ -38,7 +38,7 @@ class Tie(NamedTuple):
 
 
 @value_class
-class Passage:
+class ReferralCandidate:
     """An item of the user that may be a referral of the question."""
 
     side: Side
@@ -52,7 +52,7 @@ class Carried:
     """A question with the user's referrals of it."""
 
     question: Side
-    passages: tuple[Passage, ...]
+    passages: tuple[ReferralCandidate, ...]
     retracted: frozenset[Cid] = frozenset()
     """The originals of the user's copies that their writers have retracted."""
     forbidden: frozenset[Cid] = frozenset()
@@ -100,7 +100,7 @@ class Forbid(NamedTuple):
 Duty = Copy | Report | Retract | Forbid
 
 
-def tie_of(question: Side, passage: Passage, me: AuthorId) -> Tie | None:
+def tie_of(question: Side, passage: ReferralCandidate, me: AuthorId) -> Tie | None:
     """Tie a referral to its question. A team's admin can edit it, so only the user's own records count."""
     reports = (post for post in _own_statuses(question, me, passage) if post.comment.status == REFERRED)
     # A private one only stands in for the status that the asker got.
@@ -115,13 +115,13 @@ def tie_of(question: Side, passage: Passage, me: AuthorId) -> Tie | None:
     return Tie(first.derived_from, versions[-1].by, None)
 
 
-def duties_of(carried: Carried, people: People, device: DeviceId) -> list[Duty]:
+def duties_of(carried: Carried, people: KnownPeople, device: DeviceId) -> list[Duty]:
     """List what this device has to write so that the held records are those that should exist."""
     return list(_Planner(carried, people, device).duties())
 
 
 class _Planner:
-    def __init__(self, carried: Carried, people: People, device: DeviceId) -> None:
+    def __init__(self, carried: Carried, people: KnownPeople, device: DeviceId) -> None:
         self._carried = carried
         self._question = carried.question
         self._people = people
@@ -160,7 +160,7 @@ class _Planner:
         """Tell whether this device does the work of `signer`. All others take over from a removed one."""
         return signer == self._device or (self._people.me, signer) in self._people.removed
 
-    def _must_end(self, passage: Passage, tie: Tie | None) -> bool:
+    def _must_end(self, passage: ReferralCandidate, tie: Tie | None) -> bool:
         question = self._question
         referral = passage.side
         if referral.version is None or referral.has_ended:
@@ -199,7 +199,7 @@ class _Planner:
     def _is_open(self, referral: Side) -> bool:
         return not referral.has_ended and self._reaches_asker() and self._reaches_recipient(referral)
 
-    def _reports(self, passage: Passage, tie: Tie) -> Iterator[Duty]:
+    def _reports(self, passage: ReferralCandidate, tie: Tie) -> Iterator[Duty]:
         question = self._question
         referral = passage.side
         me = self._people.me
@@ -241,7 +241,7 @@ class _Planner:
         if wanted and len(stale) == len(reports) and self._acts_for(tie.signer):
             yield wanted
 
-    def _copies(self, passage: Passage) -> list[Copy | Forbid]:
+    def _copies(self, passage: ReferralCandidate) -> list[Copy | Forbid]:
         """Plan the copies of one referral, in both directions."""
         question = self._question
         referral = passage.side
@@ -282,12 +282,12 @@ class _Planner:
                 due.append(Copy(post, source, target, about, reader, referral.item, earlier))
         return due[: max(MAX_COPIES - self._count_copies(passage), 0)]
 
-    def _count_copies(self, passage: Passage) -> int:
+    def _count_copies(self, passage: ReferralCandidate) -> int:
         own = (record for record in self._versions.values() if record.author == self._people.me)
         ways = Counter(getattr(record.body, "via", None) for record in own)
         return max(len(passage.written), ways[passage.side.item])
 
-    def _deleted_copy(self, original: Post, target: Side, passage: Passage) -> Cid | None:
+    def _deleted_copy(self, original: Post, target: Side, passage: ReferralCandidate) -> Cid | None:
         """Name the copy of a comment that was here, and that no rule of the relay has ended."""
         name = self._carried.copy_names.get(original.name)
         return name if name in target.dropped or original.record.id in passage.written else None
@@ -308,7 +308,7 @@ class _Planner:
             yield Retract(copy.name, copy.record.audience)
 
 
-def _own_statuses(question: Side, me: AuthorId, passage: Passage) -> Iterator[Post]:
+def _own_statuses(question: Side, me: AuthorId, passage: ReferralCandidate) -> Iterator[Post]:
     for post in question.statuses:
         base = post.comment.base
         if post.author == me and len(base) == 2 and base[0] == passage.side.item:

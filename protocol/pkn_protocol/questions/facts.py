@@ -13,7 +13,7 @@ from pkn_protocol.records.referrals import referral_in
 from pkn_protocol.values import dataclass
 
 
-class People(Protocol):
+class KnownPeople(Protocol):
     """The user's knowledge of people and teams."""
 
     @property

@@ -5,12 +5,12 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import NamedTuple
 
-from pkn_protocol.questions.facts import People, Post, Side
+from pkn_protocol.questions.facts import KnownPeople, Post, Side
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.referrals import CLOSED, ENDED, REFERRED, SOLVED
 
 
-class State(StrEnum):
+class QuestionStatus(StrEnum):
     OPEN = "open"
     ANSWERED = "answered"
     SOLVED = "solved"
@@ -18,7 +18,7 @@ class State(StrEnum):
 
     @property
     def waits(self) -> bool:
-        return self in (State.OPEN, State.ANSWERED)
+        return self in (QuestionStatus.OPEN, QuestionStatus.ANSWERED)
 
 
 class Choice(NamedTuple):
@@ -33,7 +33,7 @@ class Choice(NamedTuple):
         return self.answer is not None and self.mark.comment.base == (self.answer.record.id,)
 
 
-class Progress(NamedTuple):
+class ForwardingReport(NamedTuple):
     """A go-between's word that she passed the question on."""
 
     carrier: AuthorId
@@ -43,17 +43,17 @@ class Progress(NamedTuple):
     has_ended: bool
 
 
-def state_of(side: Side, people: People) -> State:
+def state_of(side: Side, people: KnownPeople) -> QuestionStatus:
     """Compute the state of a question. A referral has its question's, as its go-between reports it."""
     reported = reported_on(side)
     if closings(side) or CLOSED in reported:
-        return State.CLOSED
+        return QuestionStatus.CLOSED
     if solution_of(side) or SOLVED in reported:
-        return State.SOLVED
-    return State.ANSWERED if answers_on(side, people) else State.OPEN
+        return QuestionStatus.SOLVED
+    return QuestionStatus.ANSWERED if answers_on(side, people) else QuestionStatus.OPEN
 
 
-def answers_on(side: Side, people: People) -> list[Post]:
+def answers_on(side: Side, people: KnownPeople) -> list[Post]:
     """List the comments of known people other than the asker. All readers of a sealed question are known."""
     return [
         post
@@ -97,16 +97,16 @@ def reported_on(referral: Side) -> set[str]:
     return {post.comment.status or "" for post in referral.statuses if post.author == referral.owner}
 
 
-def progress_of(question: Side) -> list[Progress]:
+def progress_of(question: Side) -> list[ForwardingReport]:
     """List the referrals that the statuses on a question report, oldest first."""
-    found: dict[tuple[AuthorId, Cid], Progress] = {}
+    found: dict[tuple[AuthorId, Cid], ForwardingReport] = {}
     for post in question.statuses:
         status = post.comment.status
         base = post.comment.base
         if status not in (REFERRED, ENDED) or len(base) != 2:
             continue
         key = (post.author, base[0])
-        progress = found.get(key, Progress(post.author, base[0], base[1], post.time, has_ended=False))
+        progress = found.get(key, ForwardingReport(post.author, base[0], base[1], post.time, has_ended=False))
         found[key] = progress._replace(has_ended=progress.has_ended or status == ENDED)
     return list(found.values())
 

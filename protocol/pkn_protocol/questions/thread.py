@@ -14,7 +14,7 @@ from pkn_protocol.records.referrals import ANSWERS, REPLIES, original_of
 _LAST_LINK = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
 
-class Contribution(NamedTuple):
+class ThreadEntry(NamedTuple):
     """A comment of the thread. A copy has a `carrier`, who says that the words are the `speaker`'s."""
 
     post: Post
@@ -24,7 +24,7 @@ class Contribution(NamedTuple):
     note: Cid | None
 
 
-def thread_of(side: Side) -> dict[Cid, Contribution]:
+def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
     """Map names to contributions, oldest first. A reply to a surplus copy goes below the one that stays."""
     surplus = surplus_copies(side)
     thread = {}
@@ -34,7 +34,7 @@ def thread_of(side: Side) -> dict[Cid, Contribution]:
         comment = post.comment
         parent = surplus.get(comment.about, comment.about)
         is_copy = original_of(post.record) is not None
-        thread[name] = Contribution(
+        thread[name] = ThreadEntry(
             post,
             parent if parent in side.posts else None,
             comment.speaker if is_copy else None,

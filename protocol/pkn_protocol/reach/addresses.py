@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv6Address, ip_address, ip_ne
 
 from pkn_protocol.channel.messages import Endpoint, Offer
 
-_LEAST_PORT = 1024
+_MIN_PORT = 1024
 """Lower ports belong to other services, which a false address must not disturb."""
 _TLS_PORT = 443
 _GLOBAL_UNICAST = ip_network("2000::/3")
@@ -47,7 +47,7 @@ def is_loopback(host: str) -> bool:
 def is_beside(listener: Endpoint, peer: str) -> bool:
     """Tell whether a listener lies in the same private range as a peer, who could therefore dial it too."""
     block = _private_range(peer)
-    return block is not None and listener[1] >= _LEAST_PORT and _private_range(listener[0]) == block
+    return block is not None and listener[1] >= _MIN_PORT and _private_range(listener[0]) == block
 
 
 @lru_cache(maxsize=1024)
@@ -69,7 +69,7 @@ def as_observed(offer: Offer, seen: str) -> Offer:
 
 def punch_targets(mine: Offer, theirs: Offer) -> list[Endpoint]:
     """List where to punch: one public address of each family that both sides have."""
-    if not mine.port or theirs.port < _LEAST_PORT:
+    if not mine.port or theirs.port < _MIN_PORT:
         return []
     # Few routers pass a packet from the inside back to the inside.
     hosts = {is_ipv6(host): host for host in theirs.hosts if is_public(host) and host not in mine.hosts}
@@ -98,14 +98,14 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
     return [
         (host, port)
         for host, port in dict.fromkeys(theirs.listeners)
-        if (port >= _LEAST_PORT or port == _TLS_PORT) and is_allowed(host)
+        if (port >= _MIN_PORT or port == _TLS_PORT) and is_allowed(host)
     ]
 
 
 def may_follow(host: str, port: int, *, named_at: str) -> bool:
     """Tell whether an address is dialled that a peer at another one names: it must not lie further inside."""
     ip, source = _parsed(host), _parsed(named_at)
-    if ip is None or (port < _LEAST_PORT and port != _TLS_PORT):
+    if ip is None or (port < _MIN_PORT and port != _TLS_PORT):
         return False
     if is_public(host):
         return True
@@ -121,7 +121,7 @@ def may_keep(host: str, port: int, *, named_at: str) -> bool:
     # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.
     is_name = re.fullmatch(r"([a-z0-9-]{1,63}\.)*[a-z][a-z0-9-]{0,62}", host) is not None
     is_inside = f".{host}".endswith(".localhost") and not is_loopback(named_at)
-    return is_name and not is_inside and (port >= _LEAST_PORT or port == _TLS_PORT)
+    return is_name and not is_inside and (port >= _MIN_PORT or port == _TLS_PORT)
 
 
 def _ipv4(hosts: Iterable[str]) -> set[str]:

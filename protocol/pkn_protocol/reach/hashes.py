@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hashlib import blake2b
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId
 
 HANDLE_BYTES = 16
@@ -12,7 +13,7 @@ TICKET_PREFIX = b"pkn1"
 """Begins a connection that shows a ticket. TLS begins with the byte 22."""
 
 
-def sought_hash(author: AuthorId, transcript: bytes) -> bytes:
+def lookup_hash(author: AuthorId, transcript: bytes) -> bytes:
     """Name a person on one connection, recognisably only for those who know the person's key."""
     return blake2b(author, key=transcript, digest_size=8, person=b"pkn sought key 1").digest()
 
@@ -25,3 +26,6 @@ def invitation_handle(secret: bytes) -> bytes:
 def handle_proof(handle: bytes, transcript: bytes) -> bytes:
     """Prove the handle of an invitation on one connection."""
     return blake2b(transcript, key=handle, digest_size=HANDLE_BYTES, person=b"pkn guest pass 1").digest()
+
+
+add_aliases(globals())

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from pkn_protocol.channel.messages import (
-    MOST_DATA_BYTES,
-    MOST_PARTS,
+    MAX_DATA_BYTES,
+    MAX_PARTS,
     Group,
     Groups,
     IdsAsk,
@@ -47,8 +47,8 @@ def parts_messages(number: int, parts: Iterable[Part]) -> Iterator[Parts]:
 
 
 def asks_messages(number: int, asks: Sequence[IdsAsk]) -> Iterator[MoreIds]:
-    for at in range(0, len(asks), MOST_PARTS):
-        yield MoreIds(number, tuple(asks[at : at + MOST_PARTS]), more=at + MOST_PARTS < len(asks))
+    for at in range(0, len(asks), MAX_PARTS):
+        yield MoreIds(number, tuple(asks[at : at + MAX_PARTS]), more=at + MAX_PARTS < len(asks))
 
 
 def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) -> Iterator[Lacks]:
@@ -65,13 +65,13 @@ def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) 
 def _bundles(parts: Iterable[_T]) -> Iterator[tuple[list[_T], bool]]:
     """Parts for one message each time, and whether more follow; at least one, be it empty."""
     bundle: list[_T] = []
-    room = MOST_DATA_BYTES
+    room = MAX_DATA_BYTES
     for part in parts:
         periods = len(part.periods) if isinstance(part, Group) else 0
         size = len(part.data) + _ENVELOPE_BYTES + periods * _PERIOD_BYTES
-        if bundle and (size > room or len(bundle) >= MOST_PARTS):
+        if bundle and (size > room or len(bundle) >= MAX_PARTS):
             yield bundle, True
-            bundle, room = [], MOST_DATA_BYTES
+            bundle, room = [], MAX_DATA_BYTES
         bundle.append(part)
         room -= size
     yield bundle, False

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.messages import (
     Compare,
@@ -49,7 +50,7 @@ from pkn_protocol.reconciliation.short_ids import DIGEST_BYTES, are_distinct, cu
 from pkn_protocol.records.ids import Cid, ShortId, record_cid
 from pkn_protocol.values import value_class
 
-MOST_LISTED_IDS = 1_000_000
+MAX_LISTED_IDS = 1_000_000
 """In one comparison and direction; rows that would exceed it wait for the next one."""
 
 
@@ -131,7 +132,7 @@ class Initiator:
         self._asks: list[IdsAsk] = []
         self._lacking: dict[int, list[ShortId | Cid]] = {}
         self._lacking_rows: list[LackingRow] = []
-        self._left = MOST_LISTED_IDS
+        self._left = MAX_LISTED_IDS
         self._partial = False
 
     def start(self) -> Compare:
@@ -229,7 +230,7 @@ class Initiator:
             raise ChannelError(CloseCode.BAD_MESSAGE, "what is lacking is no list")
         self._left -= len(data) // UNIT_BYTES[form]
         if self._left < 0:
-            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MOST_LISTED_IDS} ids in a comparison")
+            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_LISTED_IDS} ids in a comparison")
         if form is Form.WHOLE:
             return tuple(map(record_cid, cut(data, DIGEST_BYTES)))
         return tuple(map(ShortId, cut(data, UNIT_BYTES[form])))
@@ -250,7 +251,7 @@ class Responder:
         self._phase = _Phase.ROOT
         self._own: SumTable = {}
         self._rows: RowSource | None = None
-        self._solver = GroupSolver(self._key, MOST_LISTED_IDS)
+        self._solver = GroupSolver(self._key, MAX_LISTED_IDS)
         self._names = bytearray()
         self._unknown: tuple[Key, ...] = ()
         self._unknown_ids: dict[Key, Sequence[Cid]] = {}
@@ -348,7 +349,7 @@ class Responder:
 def within_limit(rows: Iterable[Key], counts: SumTable) -> tuple[tuple[Key, ...], bool]:
     """The newest rows that have no more ids together than are compared at once; and whether some are left."""
     kept: list[Key] = []
-    left = MOST_LISTED_IDS
+    left = MAX_LISTED_IDS
     for row in sorted(rows, key=newest_first):
         left -= counts[row][0]
         if left < 0:
@@ -371,3 +372,6 @@ def _unexpected(message: Message) -> ChannelError:
 def _expect(phase: _Phase, expected: _Phase) -> None:
     if phase is not expected:
         raise ValueError(f"not now: the comparison is at {phase.name}")
+
+
+add_aliases(globals())

@@ -13,7 +13,7 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.reconciliation.groups import UNIT_BYTES, IdTable, in_parts, whole_data
 from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, next_symbols
 from pkn_protocol.reconciliation.rateless import Decoder
-from pkn_protocol.reconciliation.rows import MOST_COMPARED_ROWS, Key
+from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS, Key
 from pkn_protocol.reconciliation.short_ids import are_distinct, cut, short_ids, shorts_of
 from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES, Symbols
@@ -80,8 +80,8 @@ class GroupSolver:
         if not self._rows.isdisjoint(rows) or len(set(rows)) != len(rows):
             raise ChannelError(CloseCode.BAD_MESSAGE, "a row is in two groups")
         self._rows.update(rows)
-        if len(self._rows) > MOST_COMPARED_ROWS:
-            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MOST_COMPARED_ROWS} rows in a comparison")
+        if len(self._rows) > MAX_COMPARED_ROWS:
+            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_COMPARED_ROWS} rows in a comparison")
         if self._total > self._most_ids:
             raise ChannelError(CloseCode.OVER_BUDGET, f"more than {self._most_ids} ids in a comparison")
         if group.form is Form.PRINT:

@@ -12,8 +12,8 @@ from typing import TypeAlias
 import numpy as np
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.channel.messages import MOST_DATA_BYTES, MOST_PERIODS, Form, Group, IdsAsk, Part
-from pkn_protocol.reconciliation.pace import MOST_ASKS, first_symbols, most_symbols
+from pkn_protocol.channel.messages import MAX_DATA_BYTES, MAX_PERIODS, Form, Group, IdsAsk, Part
+from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET, first_symbols, most_symbols
 from pkn_protocol.reconciliation.rateless import Encoder
 from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.short_ids import DIGEST_BYTES, PRINT_BYTES, are_distinct, print_of, shorts_of
@@ -46,7 +46,7 @@ def grouped(rows: Iterable[Key]) -> list[list[Key]]:
         kind = (row[0], row[1], row[2] == 0)
         number = sizes.get(kind, 0)
         sizes[kind] = number + 1
-        groups.setdefault((*kind, number // MOST_PERIODS), []).append(row)
+        groups.setdefault((*kind, number // MAX_PERIODS), []).append(row)
     return list(groups.values())
 
 
@@ -65,7 +65,7 @@ def whole_data(form: Form, ids: Sequence[Cid]) -> bytes:
 
 def in_parts(group: int, form: Form, data: bytes) -> Iterator[Part]:
     """The data of one group, cut to fit into messages; at least one part."""
-    size = MOST_DATA_BYTES // UNIT_BYTES[form] * UNIT_BYTES[form]
+    size = MAX_DATA_BYTES // UNIT_BYTES[form] * UNIT_BYTES[form]
     for at in range(0, max(1, len(data)), size):
         yield Part(group, form, data[at : at + size])
 
@@ -133,7 +133,7 @@ class GroupSource:
             if ask.group >= len(self._rows):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group that is not there")
             self._asked[ask.group] = self._asked.get(ask.group, 0) + 1
-            if self._asked[ask.group] > MOST_ASKS + len(Form):
+            if self._asked[ask.group] > MAX_REQUESTS_PER_SET + len(Form):
                 raise ChannelError(CloseCode.OVER_BUDGET, "ids of one group are asked for too often")
             if ask.form is not Form.CODE:
                 if ask.count or (ask.group, ask.form) in self._given:

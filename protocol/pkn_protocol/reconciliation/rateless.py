@@ -14,12 +14,13 @@ from typing import TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.number_sets import distinct
 from pkn_protocol.reconciliation.siphash import Words, siphash
-from pkn_protocol.reconciliation.symbols import MOST_SYMBOLS, Symbols, advance, share
+from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, Symbols, advance, share
 
 Numbers: TypeAlias = NDArray[np.int64]
-MOST_PEELINGS = 512
+MAX_PEELING_ROUNDS = 512
 """Rounds of peeling after each arrival. Honest symbols need some tens; invented ones could make each round
 find a single item. What is left then waits for the next symbols."""
 _THERE, _HERE = np.uint8(1), np.uint8(255)
@@ -43,11 +44,11 @@ class Encoder:
         """The next symbols of each set, so many as `counts` says, those of the first set first.
 
         Raises:
-            ValueError: a set would have more than MOST_SYMBOLS.
+            ValueError: a set would have more than MAX_SYMBOLS.
         """
         ends = self.made + counts
-        if len(ends) and ends.max() > MOST_SYMBOLS:
-            raise ValueError(f"more than {MOST_SYMBOLS} symbols of a set")
+        if len(ends) and ends.max() > MAX_SYMBOLS:
+            raise ValueError(f"more than {MAX_SYMBOLS} symbols of a set")
         symbols = Symbols.zeros(int(counts.sum()))
         # Where index 0 of each set would be, if these symbols did not begin later.
         origins = _starts(counts) - self.made
@@ -104,7 +105,7 @@ class Decoder:
         """Take the next symbols of each set, so many as `counts` says, and find what they tell.
 
         Raises:
-            ValueError: a set would have more than MOST_SYMBOLS.
+            ValueError: a set would have more than MAX_SYMBOLS.
         """
         before = self.lengths
         own = self._own.take(counts)
@@ -168,7 +169,7 @@ class Decoder:
 
     def _peel(self) -> None:
         sets, rest = self._slot_sets(), self._rest
-        for _ in range(MOST_PEELINGS):
+        for _ in range(MAX_PEELING_ROUNDS):
             counts = rest.counts[self._waiting]
             single = self._waiting[(counts == _THERE) | (counts == _HERE)]
             checks = siphash(self._key, rest.items[single])
@@ -232,3 +233,6 @@ def _places(lengths: Numbers, starts: Numbers) -> Numbers:
 def _by_set(sets: Numbers, items: Words, count: int) -> list[Words]:
     ends = np.searchsorted(sets, np.arange(count + 1))
     return [items[ends[number] : ends[number + 1]] for number in range(count)]
+
+
+add_aliases(globals())

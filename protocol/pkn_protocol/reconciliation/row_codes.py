@@ -10,11 +10,11 @@ from collections.abc import Iterator
 import numpy as np
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.channel.messages import MOST_DATA_BYTES, Form, MoreRows, Rows
+from pkn_protocol.channel.messages import MAX_DATA_BYTES, Form, MoreRows, Rows
 from pkn_protocol.number_sets import are_among, without
-from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, MOST_ASKS, most_symbols, next_symbols
+from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, MAX_REQUESTS_PER_SET, most_symbols, next_symbols
 from pkn_protocol.reconciliation.rateless import Decoder, Encoder
-from pkn_protocol.reconciliation.rows import MOST_COMPARED_ROWS, NAME_BYTES, Key, SumTable, row_items
+from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS, NAME_BYTES, Key, SumTable, row_items
 from pkn_protocol.reconciliation.siphash import ITEM_BYTES, Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES, Symbols
 from pkn_protocol.values import value_class
@@ -47,7 +47,7 @@ class RowSource:
     def more(self, ask: MoreRows) -> Iterator[Rows]:
         """Raises ChannelError: asked too often, for too much, or again for what was all."""
         self._asks += 1
-        if self._listed or self._asks > MOST_ASKS + 1:
+        if self._listed or self._asks > MAX_REQUESTS_PER_SET + 1:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows are asked for once more than can be of use")
         if ask.count == 0:
             return self._list()
@@ -69,7 +69,7 @@ class RowSource:
         return self._messages(Form.SHORT, self._items.astype("<u8").tobytes(), ITEM_BYTES)
 
     def _messages(self, form: Form, data: bytes, unit: int) -> Iterator[Rows]:
-        size = MOST_DATA_BYTES // unit * unit
+        size = MAX_DATA_BYTES // unit * unit
         for at in range(0, max(1, len(data)), size):
             more = at + size < len(data)
             yield Rows(self._number, len(self._items), form, data[at : at + size], more)
@@ -96,7 +96,7 @@ class RowSolver:
             ChannelError: too many rows, another form or amount than was asked for, totals that do not agree.
         """
         if self._total is None:
-            if rows.total > MOST_COMPARED_ROWS:
+            if rows.total > MAX_COMPARED_ROWS:
                 raise ChannelError(CloseCode.OVER_BUDGET, f"{rows.total} rows in a comparison")
             self._total = rows.total
         if rows.form not in (Form.CODE, Form.SHORT) or rows.total != self._total:

@@ -13,6 +13,7 @@ from typing import TypeAlias
 
 import numpy as np
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.reconciliation.siphash import ITEM_BYTES, KEY_BYTES, Words
 from pkn_protocol.reconciliation.sums import SUM_BYTES
 
@@ -22,7 +23,7 @@ RowSum: TypeAlias = tuple[int, bytes]
 """Count, and SHA-256 of the sum."""
 SumTable: TypeAlias = Mapping[Key, RowSum]
 """Rows without records are absent."""
-MOST_COMPARED_ROWS = 1_000_000
+MAX_COMPARED_ROWS = 1_000_000
 """8 MB as a list of items."""
 ROOT_BYTES = 16
 """Enough because it is keyed: nobody can search for a collision beforehand."""
@@ -115,3 +116,6 @@ def root_of(rows: SumTable, at: int) -> ConnectionRoot:
 
 def _term(key: Key, row: RowSum) -> int:
     return int.from_bytes(shake_256(row_bytes(key, row)).digest(SUM_BYTES), "big")
+
+
+add_aliases(globals())

@@ -11,6 +11,7 @@ from datetime import date
 from functools import lru_cache
 from hashlib import sha256, shake_256
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
@@ -20,7 +21,7 @@ _MODULUS = 1 << (8 * SUM_BYTES)
 STANDING_PERIOD = 0
 HOUR_MS = 3_600_000
 _DAY_MS = 24 * HOUR_MS
-MOST_AHEAD_MS = 600_000
+MAX_AHEAD_MS = 600_000
 """A claimed time further ahead than this is hidden until then; clocks of honest peers differ by less."""
 REFUSED_AHEAD_MS = 24 * HOUR_MS
 """A claimed time further ahead than this is refused."""
@@ -46,7 +47,7 @@ def record_period(record: Record) -> int:
 
 def comparison_instant(now_ms: int) -> int:
     """The instant that a comparison started now names: the next full hour after the tolerance for clocks."""
-    return ((now_ms + MOST_AHEAD_MS) // HOUR_MS + 1) * HOUR_MS
+    return ((now_ms + MAX_AHEAD_MS) // HOUR_MS + 1) * HOUR_MS
 
 
 def counts_at(time: int, expires: int | None, at: int) -> bool:
@@ -89,3 +90,6 @@ def sum_of(ids: list[Cid]) -> PeriodSum:
 
 def _term(cid: Cid) -> int:
     return int.from_bytes(shake_256(cid).digest(SUM_BYTES), "big")
+
+
+add_aliases(globals())

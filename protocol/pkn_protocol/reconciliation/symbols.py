@@ -12,12 +12,13 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.values import value_class
 
 SYMBOL_BYTES = 17
 """Exclusive or of items 8, of their checks 8, how many they are modulo 256."""
-MOST_SYMBOLS = 1 << 17
+MAX_SYMBOLS = 1 << 17
 """Of one set: enough for some 90,000 differences; 2.2 MB. Beyond it the list is sent."""
 _WIRE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
 _MULTIPLIER = np.uint64(6364136223846793005)
@@ -26,7 +27,7 @@ _INCREMENT = np.uint64(1442695040888963407)
 _DRAWN_BITS = np.uint64(24)
 _SHIFT = np.uint64(64 - 24)
 _ONE, _TWO = np.uint64(1), np.uint64(2)
-_BEYOND = np.uint64(MOST_SYMBOLS * (MOST_SYMBOLS + 1))
+_BEYOND = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
 
 
 @value_class
@@ -75,7 +76,7 @@ def advance(indices: Words, states: Words) -> tuple[Words, Words]:
     With u drawn from 1 to 2^24 the next index is the least j with
     (j + 1)(j + 2) u > (i + 1)(i + 2) 2^24: an index j is passed over with probability
     (i + 1)(i + 2) / ((j + 1)(j + 2)), the product of 1 - 2 / (k + 2) over what lies between. Indices that are
-    not below MOST_SYMBOLS come out as MOST_SYMBOLS or more, not exactly.
+    not below MAX_SYMBOLS come out as MAX_SYMBOLS or more, not exactly.
     """
     states = states * _MULTIPLIER + _INCREMENT
     drawn = (states >> _SHIFT) + _ONE
@@ -90,3 +91,6 @@ def advance(indices: Words, states: Words) -> tuple[Words, Words]:
 def share(index: NDArray[np.float64]) -> NDArray[np.float64]:
     """Of all items the part that symbol `index` holds, in the mean."""
     return 2.0 / (index + 2.0)
+
+
+add_aliases(globals())

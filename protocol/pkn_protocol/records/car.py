@@ -16,7 +16,7 @@ from pkn_protocol.values import value_class
 HEADER_BYTES = 64 * 1024
 SECTION_BYTES = CID_BYTES + BLOCK_BYTES
 """The largest block that records and payloads have, behind its CID."""
-_MOST_ROOTS = 1024
+_MAX_ROOTS = 1024
 _VARINT_BYTES = 9
 """Of 7 bits each (multiformats, unsigned varint)."""
 _ROOTS_FIELD = b"\x65roots"
@@ -83,7 +83,7 @@ class ArchiveReader:
             version = fields.integer("version", 1, 2**31)
             if version != 1:
                 raise BadArchive(f"it is a CAR of version {version}, and only version 1 can be read", 0)
-            roots = checked_list(fields.take("roots"), "roots", 0, _MOST_ROOTS)
+            roots = checked_list(fields.take("roots"), "roots", 0, _MAX_ROOTS)
             self.roots = tuple(checked_link(root, "roots") for root in roots)
         except (BadEncoding, BadField) as error:
             raise BadArchive(f"it does not begin like a CAR: {error}", 0) from error

@@ -13,11 +13,12 @@ from typing import Any, NoReturn, TypeAlias, cast
 
 import cbor2
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.cbor_heads import LINK_TAG, check_heads
 from pkn_protocol.records.ids import CID_BYTES, Cid
 from pkn_protocol.values import value_class
 
-MOST_LEVELS = 16
+MAX_NESTING_DEPTH = 16
 """Nesting of maps and lists; deeper structures are refused before they cost anything."""
 LARGEST_INTEGER = 2**53
 """Integers stay exact in languages whose numbers are doubles."""
@@ -72,7 +73,7 @@ def _written(value: Value, *, check: bool) -> bytes:
     try:
         ordered = _in_order(value)
         if check:
-            _check(ordered, MOST_LEVELS)
+            _check(ordered, MAX_NESTING_DEPTH)
         return cbor2.dumps(ordered, default=_write_link)
     except BadEncoding:
         raise
@@ -80,7 +81,7 @@ def _written(value: Value, *, check: bool) -> bytes:
         raise BadEncoding(f"this value has no DAG-CBOR form: {error}") from error
 
 
-def decode(block: bytes, *, most_bytes: int, most_levels: int = MOST_LEVELS) -> Value:
+def decode(block: bytes, *, most_bytes: int, most_levels: int = MAX_NESTING_DEPTH) -> Value:
     """The value of a block.
 
     Raises:
@@ -103,12 +104,12 @@ def _loaded(block: bytes) -> object:
         check_heads(block)
         # A key that stands twice shows in the length.
         hook: Any = lambda _decoder, tag: _read_link(tag.value, False)  # noqa: E731
-        return cbor2.loads(block, tag_hook=hook, max_depth=2 * MOST_LEVELS)
+        return cbor2.loads(block, tag_hook=hook, max_depth=2 * MAX_NESTING_DEPTH)
     return cbor2.loads(
         block,
         semantic_decoders=_TAGS,
         tag_hook=_refuse_tag,
-        max_depth=2 * MOST_LEVELS,
+        max_depth=2 * MAX_NESTING_DEPTH,
         allow_indefinite=False,
         allow_duplicate_keys=False,
         strict_hashable_types=True,
@@ -245,3 +246,6 @@ def _check_all(values: Iterable[Any], levels: int) -> int:
         else:
             raise BadEncoding(f"a value of a kind that records do not have ({kind.__name__})")
     return size
+
+
+add_aliases(globals())

@@ -12,6 +12,7 @@ from hmac import compare_digest
 import nacl.bindings
 import nacl.exceptions
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES, NONCE_BYTES, TAG_BYTES
 from pkn_protocol.records.cbor import BadEncoding
@@ -33,7 +34,7 @@ _BARE_PERSON = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
 """Of a grant: the circle's name, where it is not `trusted`."""
-LEAST_BOXES = 8
+MIN_GRANT_BOXES = 8
 """A grant is padded to a power of two, so that it tells the circle's size only roughly."""
 
 
@@ -181,7 +182,7 @@ def grant_bodies(
 
 def grant_boxes(members: int) -> int:
     """How many boxes a grant for so many devices has: the next power of two, at least 8."""
-    return max(LEAST_BOXES, 1 << max(0, members - 1).bit_length())
+    return max(MIN_GRANT_BOXES, 1 << max(0, members - 1).bit_length())
 
 
 def open_grant(record: Record, device: Ed25519Key) -> list[EpochKey]:
@@ -272,3 +273,6 @@ def _associated(author: AuthorId, time: int, tag: bytes) -> bytes:
 
 def _keyed(key: bytes, message: bytes, size: int, person: bytes) -> bytes:
     return blake2b(message, digest_size=size, key=key, person=person).digest()
+
+
+add_aliases(globals())

@@ -18,7 +18,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 
 KIND = "departure"
-_MOST_PARTS = 65_535
+_MAX_PARTS = 65_535
 
 
 @value_class
@@ -53,7 +53,7 @@ def departure_part(record: Record) -> DeparturePart | None:
             record,
             AuthorId(fields.bytes("person", KEY_BYTES)),
             read_ids(fields),
-            fields.integer("parts", 1, _MOST_PARTS),
+            fields.integer("parts", 1, _MAX_PARTS),
             fields.optional_integer("floor", 0, TIME_MOST),
             fields.take("admin") is True,
         )

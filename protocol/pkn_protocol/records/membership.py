@@ -9,12 +9,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import field
 from hashlib import blake2b
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
-MOST_MEMBERS = 50
+MAX_MEMBERS = 50
 """People beside the owner: their keys fit into each grant, and the marks of as many who left."""
 _TIME_BYTES, _MARK_BYTES = 6, 8
 
@@ -52,7 +53,7 @@ def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
     """Read the fields of a roster that lists these members. Raises BadField."""
     size, step = len(members) * _TIME_BYTES, _MARK_BYTES + _TIME_BYTES
     joined = fields.optional_bytes("joined", size, size) or bytes(size)
-    left = fields.optional_bytes("left", 0, MOST_MEMBERS * step) or b""
+    left = fields.optional_bytes("left", 0, MAX_MEMBERS * step) or b""
     if len(left) % step:
         raise BadField("left: an entry is cut off")
     times = (int.from_bytes(joined[at : at + _TIME_BYTES]) for at in range(0, size, _TIME_BYTES))
@@ -69,7 +70,7 @@ def merged_members(
     """Merge the members of rosters, oldest first. Each member has the first epoch that they may read."""
     listed, last = rosters[-1]
     # The last roster may have forgotten who left before the oldest departure that it has room for.
-    forgotten = min(last.left.values()) if len(last.left) >= MOST_MEMBERS else 0
+    forgotten = min(last.left.values()) if len(last.left) >= MAX_MEMBERS else 0
     added = {one: (last.joined.get(one, 0), first) for one, first in listed.items()}
     # Each roster repeats the departures before it. Of one person's, the latest comes last.
     left = dict(sorted(set[tuple[bytes, int]]().union(*(one.left.items() for _, one in rosters))))
@@ -78,11 +79,14 @@ def merged_members(
             if (time := membership.joined.get(one, 0)) > added.get(one, (forgotten,))[0]:
                 added[one] = (time, first)
     staying = [one for one, (time, _) in added.items() if time > left.get(mark(one), -1)]
-    staying = sorted(staying, key=lambda one: (added[one][0], one))[:MOST_MEMBERS]
+    staying = sorted(staying, key=lambda one: (added[one][0], one))[:MAX_MEMBERS]
     joined = {one: added[one][0] for one in staying if added[one][0]}
     return {one: added[one][1] for one in staying}, Membership(joined, _latest(left, without=staying))
 
 
 def _latest(left: Mapping[bytes, int], *, without: Collection[AuthorId]) -> dict[bytes, int]:
     marks = sorted(left.keys() - set(map(mark, without)), key=lambda one: (left[one], one))
-    return {one: left[one] for one in marks[-MOST_MEMBERS:]}
+    return {one: left[one] for one in marks[-MAX_MEMBERS:]}
+
+
+add_aliases(globals())

@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 import unicodedata
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.caches import word_cache
 from pkn_protocol.records import limits
 
 TOP = "/"
-MOST_LEVELS = 32
+MAX_FOLDER_DEPTH = 32
 """Bounds the nesting of trees that a peer can cause."""
 # Controls, line ends, halves of characters, and marks that reverse the text around them.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
@@ -41,8 +42,8 @@ def path_problem(path: str) -> str | None:
         return '"." and ".." are not folder names'
     if not all(name and name == name.strip(" ") for name in names):
         return "a name is empty, or has a space at its start or end"
-    if len(names) > MOST_LEVELS:
-        return f"it has more than {MOST_LEVELS} levels"
+    if len(names) > MAX_FOLDER_DEPTH:
+        return f"it has more than {MAX_FOLDER_DEPTH} levels"
     if len(path.encode()) > limits.PATH_BYTES:
         return f"it is longer than {limits.PATH_BYTES} bytes"
     return None
@@ -58,3 +59,6 @@ def trail(path: str) -> list[str]:
     """List the paths from the top down to this one."""
     names = names_in(path)
     return [TOP + "/".join(names[:depth]) for depth in range(len(names) + 1)]
+
+
+add_aliases(globals())

@@ -12,7 +12,7 @@ from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.paths import MOST_LEVELS
+from pkn_protocol.records.paths import MAX_FOLDER_DEPTH
 from pkn_protocol.values import value_class
 
 KIND = "place"
@@ -46,7 +46,7 @@ def read_placement(record: Record) -> Placement:
         fields.added("rank", read_rank, limits.RANK_BYTES),
         fields.added("folder", read_path, limits.PATH_BYTES),
         "" if untitles else fields.added("title", Fields.text, limits.TITLE_BYTES),
-        below if type(below) is int and 0 <= below <= MOST_LEVELS else None,
+        below if type(below) is int and 0 <= below <= MAX_FOLDER_DEPTH else None,
         batch_of(record),
     )
 

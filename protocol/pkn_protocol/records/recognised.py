@@ -25,7 +25,7 @@ HEADING = "Words that a program recognised in this file:"
 """The first paragraph of a part's text, for programs that show it as a comment."""
 PAGE_PLACES = 1000
 """Positions on one page. In a recording a position is a second."""
-MOST_POSITION = 10_000 * PAGE_PLACES
+MAX_POSITION = 10_000 * PAGE_PLACES
 PARAGRAPH_BYTES = 3000
 """Longest paragraph. With all its characters escaped, it still fits into a part."""
 _MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
@@ -41,7 +41,7 @@ class Paragraph(NamedTuple):
 
 
 @value_class
-class Part:
+class RecognisedPart:
     """The paragraphs from `start` to before `end`. `id` is that of its record, if it has one."""
 
     start: int
@@ -54,7 +54,7 @@ class Part:
     reading: int = 0
     has_gaps: bool = False
 
-    def clipped(self, start: int, end: int) -> Part:
+    def clipped(self, start: int, end: int) -> RecognisedPart:
         within = tuple(one for one in self.paragraphs if start <= one.position < end)
         is_last = self.is_last and end == self.end
         return replace(self, start=start, end=end, paragraphs=within, is_last=is_last)
@@ -64,10 +64,10 @@ class Part:
 class Recognised:
     """The stretches of parts that count for one file, in order. They do not overlap."""
 
-    parts: tuple[Part, ...] = ()
-    late: tuple[Part, ...] = ()
+    parts: tuple[RecognisedPart, ...] = ()
+    late: tuple[RecognisedPart, ...] = ()
     """The parts of readings that missed an erasure."""
-    replaced: tuple[Part, ...] = ()
+    replaced: tuple[RecognisedPart, ...] = ()
     """All parts that count nowhere."""
 
     @property
@@ -125,14 +125,14 @@ def one_line(text: str) -> str:
     return _CONTROLS.sub(" ", text).strip()
 
 
-def read_part(record: Record) -> Part | None:
+def read_part(record: Record) -> RecognisedPart | None:
     """Read a marked comment; None if it is malformed."""
     if not isinstance(body := record.body, Comment) or body.mark != MARK:
         return None
     fields, lines = Fields(dict(record.extra)), body.text.split("\n\n")[1:]
     try:
-        start = fields.integer("start", 0, MOST_POSITION)
-        end = fields.integer("end", start + 1, MOST_POSITION)
+        start = fields.integer("start", 0, MAX_POSITION)
+        end = fields.integer("end", start + 1, MAX_POSITION)
         stated = checked_list(fields.take("at") or [], "at", len(lines), len(lines))
         positions = [checked_integer(one, "at", start, end - 1) for one in stated]
         edits, cleaned, reading = (
@@ -145,10 +145,10 @@ def read_part(record: Record) -> Part | None:
     texts = (one_line(_ESCAPED.sub(r"\1", line.partition("] ")[2])) for line in lines)
     paragraphs = tuple(Paragraph(*pair) for pair in zip(positions, texts, strict=True) if pair[1])
     is_last, has_gaps = fields.take("last") is True, fields.take("gaps") is True
-    return Part(start, end, paragraphs, is_last, edits, cleaned, record.id, reading, has_gaps)
+    return RecognisedPart(start, end, paragraphs, is_last, edits, cleaned, record.id, reading, has_gaps)
 
 
-def write_part(version: Record, part: Part) -> tuple[Comment, dict[str, Value]]:
+def write_part(version: Record, part: RecognisedPart) -> tuple[Comment, dict[str, Value]]:
     """Make the body and the further fields of one of the `fitting` parts."""
     text = HEADING + "".join(_line(one, kind_of(version)) for one in part.paragraphs)
     optional: dict[str, Value] = {
@@ -163,7 +163,7 @@ def write_part(version: Record, part: Part) -> tuple[Comment, dict[str, Value]]:
     return Comment(version.id, text, mark=MARK), {"start": part.start, "end": part.end, **fields}
 
 
-def fitting(part: Part, kind: str | None) -> Iterator[Part]:
+def fitting(part: RecognisedPart, kind: str | None) -> Iterator[RecognisedPart]:
     """Divide a part into as few as fit into comments. A paragraph that is too long by itself is cut."""
     part = replace(part, paragraphs=tuple(_shortened(one) for one in part.paragraphs if one.text))
     start, size = part.start, len(HEADING)
@@ -176,11 +176,11 @@ def fitting(part: Part, kind: str | None) -> Iterator[Part]:
     yield part.clipped(start, part.end)
 
 
-def counting(parts: Iterable[tuple[int, Part]]) -> Recognised:
+def counting(parts: Iterable[tuple[int, RecognisedPart]]) -> Recognised:
     """Give each position to the best of some parts, each with the time of its record."""
     ranked = sorted(parts, key=lambda timed: (*_RANK(timed[1]), timed[0], timed[1].id), reverse=True)
     searched = min((part.reading for _, part in ranked if part.cleaned and part.reading), default=TIME_MOST)
-    taken, late = list[Part](), list[Part]()
+    taken, late = list[RecognisedPart](), list[RecognisedPart]()
     for _, part in ranked:
         if part.reading > searched and not part.cleaned:
             late.append(part)

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 import nacl.bindings
 import nacl.exceptions
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value, decode, encode
@@ -23,17 +24,17 @@ from pkn_protocol.records.signing import Ed25519Key, SigningKey
 from pkn_protocol.values import value_class
 
 KIND = "recovery"
-LEAST_BYTES = 1024
-MOST_BYTES = 8192
+MIN_CONTENT_BYTES = 1024
+MAX_CONTENT_BYTES = 8192
 """The content is padded to a power of two between these, so that its size tells little."""
-MOST_PARTS = limits.REPLACES
+MAX_PARTS = limits.REPLACES
 """The next state names all parts of the one before in `replaces`."""
-MOST_READERS = 16
+MAX_READERS = 16
 """The author key and that many devices less one."""
 TRUSTED, BLOCKED, NEITHER = "trusted", "blocked", "none"
 _LENGTH_BYTES = 4
 # The map with its names, the heads of its lists, and the numbers of a part.
-_ROOM = MOST_BYTES - _LENGTH_BYTES - 64
+_ROOM = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
 # Each content key is used once.
 _NONCE = bytes(NONCE_BYTES)
 
@@ -133,10 +134,10 @@ def recovery_records(
 ) -> list[Record]:
     """Sign a state as one or several records of the same time, readable by the author key and the devices.
 
-    `seeds` gives 32 random bytes at a time. People and epochs that do not fit into `MOST_PARTS` are left out,
+    `seeds` gives 32 random bytes at a time. People and epochs that do not fit into `MAX_PARTS` are left out,
     the last ones first. One retraction of `series` takes back all records that have it.
     """
-    readers = [DeviceId(author), *devices[: MOST_READERS - 1]]
+    readers = [DeviceId(author), *devices[: MAX_READERS - 1]]
     return [
         sign_record(
             author=author,
@@ -160,7 +161,7 @@ def open_recovery(record: Record, key: Ed25519Key) -> SelfState | None:
     keys, box = record.extra.get("keys"), record.extra.get("box")
     if not isinstance(keys, bytes) or not isinstance(box, bytes):
         return None
-    for at in range(0, min(len(keys), MOST_READERS * BOX_BYTES), BOX_BYTES):
+    for at in range(0, min(len(keys), MAX_READERS * BOX_BYTES), BOX_BYTES):
         secret = key.open_box(keys[at : at + BOX_BYTES])
         if secret is not None:
             return _opened(secret, box, record)
@@ -176,7 +177,7 @@ def divided(state: SelfState) -> list[SelfState]:
     for one in entries:
         size = len(encode(_entry(one)))
         if size > room:
-            if len(found) == MOST_PARTS:
+            if len(found) == MAX_PARTS:
                 break
             found.append(([], []))
             room = _ROOM
@@ -195,7 +196,7 @@ def _sealed(
     content: bytes, readers: Sequence[DeviceId], author: AuthorId, time: int, seeds: Iterator[bytes]
 ) -> dict[str, Value]:
     padded = len(content).to_bytes(_LENGTH_BYTES, "big") + content
-    padded = padded.ljust(max(LEAST_BYTES, 1 << (len(padded) - 1).bit_length()), b"\0")
+    padded = padded.ljust(max(MIN_CONTENT_BYTES, 1 << (len(padded) - 1).bit_length()), b"\0")
     secret = next(seeds)
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
         padded, _associated(author, time), _NONCE, secret
@@ -210,7 +211,7 @@ def _opened(secret: bytes, box: bytes, record: Record) -> SelfState | None:
         )
         length = int.from_bytes(padded[:_LENGTH_BYTES], "big")
         content = bytes(padded[_LENGTH_BYTES : _LENGTH_BYTES + length])
-        return _state(decode(content, most_bytes=MOST_BYTES))
+        return _state(decode(content, most_bytes=MAX_CONTENT_BYTES))
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
 
@@ -256,15 +257,20 @@ def _state(value: Value) -> SelfState:
             )
             for one in epochs
         ),
-        fields.integer("part", 0, MOST_PARTS - 1),
-        fields.integer("parts", 1, MOST_PARTS),
+        fields.integer("part", 0, MAX_PARTS - 1),
+        fields.integer("parts", 1, MAX_PARTS),
     )
 
 
 def _list(fields: Fields, name: str) -> list[Value]:
-    return checked_list(fields.take(name), name, 0, MOST_BYTES)
+    return checked_list(fields.take(name), name, 0, MAX_CONTENT_BYTES)
 
 
 def _named(value: Value, *names: str) -> Fields:
     """An entry's values by name; later programs may append more."""
-    return Fields(dict(zip(names, checked_list(value, names[0], len(names), MOST_BYTES), strict=False)))
+    return Fields(
+        dict(zip(names, checked_list(value, names[0], len(names), MAX_CONTENT_BYTES), strict=False))
+    )
+
+
+add_aliases(globals())

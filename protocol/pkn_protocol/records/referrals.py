@@ -20,9 +20,9 @@ STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOS
 ANSWERS, REPLIES = " answers: ", " replies: "
 ANSWER_BYTES = TEXT_BYTES - REFERRAL_NAME_BYTES - len(ANSWERS)
 """The longest answer that fits into its copy."""
-MOST_RECIPIENTS, MOST_ANSWERS = 3, 10
+MAX_RECIPIENTS, MAX_ANSWERS = 3, 10
 """People for each question, and answers of each. They bound what strangers write to the asker's readers."""
-MOST_PICTURES, PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
+MAX_PICTURES, PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
 """The pictures of an enclosure, and their size together. The go-between holds them in memory."""
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.codec import decode_record, verify_record
@@ -19,9 +20,9 @@ from pkn_protocol.values import value_class
 KIND = "relayed"
 REMARK_KINDS = frozenset({"comment", "rating", "tagging"})
 """The kinds that are passed on. A share is for the sharer's own readers."""
-SAID_KINDS = ABOUT_KINDS | {KIND}
+ABOUT_OR_RELAYED_KINDS = ABOUT_KINDS | {KIND}
 """The kinds of records about an item, each of which can be taken back by its own id."""
-MOST_CARRIED = 4
+MAX_CARRIED_RECORDS = 4
 """The remark, the device that signed it, a profile, and the device that signed that."""
 
 
@@ -48,7 +49,7 @@ def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None
     if record.kind != KIND or not record.understood or record.item is None or record.audience is None:
         return None
     try:
-        blocks = checked_list(record.extra.get("records"), "records", 2, MOST_CARRIED)
+        blocks = checked_list(record.extra.get("records"), "records", 2, MAX_CARRIED_RECORDS)
         remark, *others = [
             decode_record(checked_bytes(block, "records", 1, limits.INNER_BYTES)) for block in blocks
         ]
@@ -92,3 +93,6 @@ def _is_for_relaying(record: Record, remark: Record) -> bool:
 
 def _is_remark_on(record: Record, remark: Record) -> bool:
     return remark.kind in REMARK_KINDS and remark.item == record.item
+
+
+add_aliases(globals())

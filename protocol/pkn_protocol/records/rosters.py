@@ -16,13 +16,14 @@ from unicodedata import normalize
 import nacl.bindings
 import nacl.exceptions
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, decode, encode
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.membership import MOST_MEMBERS as MOST_MEMBERS
+from pkn_protocol.records.membership import MAX_MEMBERS as MAX_MEMBERS
 from pkn_protocol.records.membership import Membership, mark, merged_members, read_membership
 from pkn_protocol.records.model import Grant, Record
 from pkn_protocol.values import dataclass, value_class
@@ -33,7 +34,7 @@ CIRCLE_NAME_BYTES = 32
 """With the 27 characters before it, a name fits into `audience`."""
 MEMBER_NAME_BYTES = 32
 """The names of all people in a circle fit into a grant in place of its earlier keys."""
-MOST_EPOCHS = 65_535
+MAX_EPOCHS = 65_535
 _FIRST_BYTES = 2
 _ENTRY_BYTES = KEY_BYTES + _FIRST_BYTES
 _OWNER_BYTES = 16
@@ -204,7 +205,7 @@ def seal_roster(
     Raises:
         ValueError: a name that no circle can have, or too many members or epochs.
     """
-    if not is_circle_name(name) or len(members) > MOST_MEMBERS or number > MOST_EPOCHS:
+    if not is_circle_name(name) or len(members) > MAX_MEMBERS or number > MAX_EPOCHS:
         raise ValueError("a circle with this name, or so many members or epochs, cannot be written")
     listed = b"".join(key + members[key].to_bytes(_FIRST_BYTES, "big") for key in sorted(members))
     optional = {} if membership is None else membership.fields(sorted(members))
@@ -239,9 +240,9 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         )
         fields = Fields(decode(bytes(content), most_bytes=limits.RECORD_BYTES))
         name = fields.text("name", CIRCLE_NAME_BYTES)
-        number = fields.integer("number", 0, MOST_EPOCHS)
+        number = fields.integer("number", 0, MAX_EPOCHS)
         start = fields.optional_integer("start", 0, number) or 0
-        listed = fields.bytes("members", 0, MOST_MEMBERS * _ENTRY_BYTES)
+        listed = fields.bytes("members", 0, MAX_MEMBERS * _ENTRY_BYTES)
         entries = [listed[at : at + _ENTRY_BYTES] for at in range(0, len(listed), _ENTRY_BYTES)]
         membership = read_membership(fields, [AuthorId(one[:KEY_BYTES]) for one in entries])
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
@@ -321,3 +322,6 @@ def _leavers(known: Sequence[Roster], last: Roster, quits: set[int]) -> dict[Aut
 
 def _roster_key(epoch: EpochKey, nonce: bytes) -> bytes:
     return blake2b(nonce, digest_size=KEY_BYTES, key=epoch.secret, person=_ROSTER_PERSON).digest()
+
+
+add_aliases(globals())

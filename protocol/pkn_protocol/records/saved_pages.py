@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
 PAGE = "page"
-MOST_BYTES = 1024 * 1024
+MAX_PAGE_BYTES = 1024 * 1024
 """The longest articles of Wikipedia fit, with the addresses of their links."""
 
 
@@ -43,8 +43,8 @@ def read_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | None:
     for digest, by_offset in sorted(parts.items()):
         if _digest(data := b"".join(by_offset[offset] for offset in sorted(by_offset))) == digest:
             with suppress(zlib.error, UnicodeDecodeError):
-                plain = (stream := zlib.decompressobj()).decompress(data, MOST_BYTES + 2)
-                if stream.eof and 1 < len(plain) <= MOST_BYTES + 1:
+                plain = (stream := zlib.decompressobj()).decompress(data, MAX_PAGE_BYTES + 2)
+                if stream.eof and 1 < len(plain) <= MAX_PAGE_BYTES + 1:
                     pages.append(SavedPage(plain[1:].decode(), plain[0] == 1))
     return max(pages, key=lambda page: len(page.text), default=None)
 

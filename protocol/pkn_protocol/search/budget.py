@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.values import value_class
 
-MOST_NODES = 32
-MOST_BYTES = 64 * 1024
-MOST_HOPS = 2
+MAX_NODES = 32
+MAX_BYTES = 64 * 1024
+MAX_HOPS = 2
 """The total budget of a query, including forwarding."""
 MAX_COLLEAGUE_NODES = 16
 """Colleagues have a budget of their own, so that a large team takes nothing from friends."""
-_MOST_SEEN = 4096
+_MAX_SEEN_QUERIES = 4096
 
 
 @value_class
 class Budget:
     """The remaining budget of a query in nodes, bytes of answers and hops."""
 
-    nodes: int = MOST_NODES
-    bytes: int = MOST_BYTES
-    hops: int = MOST_HOPS
+    nodes: int = MAX_NODES
+    bytes: int = MAX_BYTES
+    hops: int = MAX_HOPS
 
     def divided(self, parts: int) -> Budget:
         """Return the share of each of `parts` peers, less one node and one hop for the peer itself."""
@@ -28,13 +29,13 @@ class Budget:
 
     def capped(self) -> Budget:
         """Limit a budget from a peer's message to that of a whole query."""
-        return Budget(min(self.nodes, MOST_NODES), min(self.bytes, MOST_BYTES), min(self.hops, MOST_HOPS))
+        return Budget(min(self.nodes, MAX_NODES), min(self.bytes, MAX_BYTES), min(self.hops, MAX_HOPS))
 
 
 class SeenQueries:
     """Ids of recent queries, kept so that none is answered twice."""
 
-    def __init__(self, most: int = _MOST_SEEN) -> None:
+    def __init__(self, most: int = _MAX_SEEN_QUERIES) -> None:
         self._most = most
         self._seen: dict[bytes, None] = {}
 
@@ -46,3 +47,6 @@ class SeenQueries:
         while len(self._seen) > self._most:
             del self._seen[next(iter(self._seen))]
         return True
+
+
+add_aliases(globals())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.text.sketch import length_code, length_of_code
@@ -28,9 +29,9 @@ def language_of_comments(item: Item | None) -> str:
     return "" if item is None else analysed_as(item)
 
 
-LEAST_SHARE = 0.1
+MIN_COMMENT_SHARE = 0.1
 """People whose voucher vouches for dozens fall below this."""
-MOST_BROUGHT_UP = 3
+MAX_ITEMS_FROM_COMMENTS = 3
 """Most items in a result that come from comments by people behind one trusted person."""
 
 
@@ -40,4 +41,7 @@ def may_bring_up(share: float, items: int) -> bool:
     `share` is its author's `rank.comment_share`. `items` counts the items that people behind the same trusted
     person would add. So a crowd that spams every item adds none.
     """
-    return share >= LEAST_SHARE and items <= MOST_BROUGHT_UP
+    return share >= MIN_COMMENT_SHARE and items <= MAX_ITEMS_FROM_COMMENTS
+
+
+add_aliases(globals())

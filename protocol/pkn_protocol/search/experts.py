@@ -9,6 +9,7 @@ from typing import TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
@@ -19,9 +20,9 @@ item, so many weak matches cannot outweigh a few good ones."""
 
 ASKED = 10
 """Number of top experts who see a question in their news."""
-LEAST_SHARE = 0.25
+MIN_SHARE_OF_BEST = 0.25
 """Least score relative to the best expert, so that a passing mention does not count."""
-_LEAST_WORDS, _LEAST_COVER = 3, 0.5
+_MIN_COVERED_WORDS, _MIN_COVERED_WEIGHT = 3, 0.5
 """The threshold for a question that is like another."""
 MIN_SHARED_WORDS = 2
 """A note that may answer by its words has so many of the question's, or all of fewer."""
@@ -75,7 +76,7 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
 def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) -> bool:
     """Tell whether the reader is a top expert, not counting the asker. `ranked` is best first."""
     others = [one for one in ranked if one.author != asker][:ASKED]
-    return any(one.author == reader and one.score >= LEAST_SHARE * others[0].score for one in others)
+    return any(one.author == reader and one.score >= MIN_SHARE_OF_BEST * others[0].score for one in others)
 
 
 def score_by_words(relevance: float, title_share: float) -> float:
@@ -98,7 +99,9 @@ def covering_notes(weights: Sequence[float], having: Sequence[NDArray[np.uint32]
     """
     notes, places, counts = np.unique(np.concatenate(having), return_inverse=True, return_counts=True)
     cover = np.bincount(places, np.repeat(weights, [*map(len, having)])) / sum(weights)
-    return set(notes[(counts >= min(_LEAST_WORDS, len(weights))) & (cover >= _LEAST_COVER)].tolist())
+    return set(
+        notes[(counts >= min(_MIN_COVERED_WORDS, len(weights))) & (cover >= _MIN_COVERED_WEIGHT)].tolist()
+    )
 
 
 def near_best(scored: Iterable[tuple[_T, float]], share: float = BY_WORDS.share_of_best) -> Iterator[_T]:
@@ -108,3 +111,6 @@ def near_best(scored: Iterable[tuple[_T, float]], share: float = BY_WORDS.share_
         if score < share * (best := max(best, score)):
             return
         yield note
+
+
+add_aliases(globals())

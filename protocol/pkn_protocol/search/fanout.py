@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field, replace
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import MAX_COLLEAGUE_NODES, Budget
 from pkn_protocol.search.patience import NOBODY_YET_MS, AskedPeer, Patience, PeerCandidate, State
@@ -19,11 +20,11 @@ AT_ONCE = 8
 """Peers asked in parallel. An overdue peer frees its slot."""
 FORWARDED_MS = 250.0
 """Time for which a peer keeps its slot while it forwards."""
-MOST_PARTS = 2
+MAX_ANSWER_PARTS = 2
 """An answer has the sender's own results, then forwarded ones."""
 _SETTLED_ANSWERS = 2
 """After this many answers in a row without a change, the top has settled."""
-_MOST_SETTLED = 4
+_MAX_SETTLED_ANSWERS = 4
 """Upper limit of the unchanged answers in a row that are needed to stop asking."""
 _LEFT_OVER = 1
 """Extra nodes that a peer may get from unspent budget. More would gain little."""
@@ -95,7 +96,7 @@ class FanOut:
             return []
         self._patience.learn(asked, now, more=more)
         asked.parts += 1
-        if more and asked.parts < MOST_PARTS:
+        if more and asked.parts < MAX_ANSWER_PARTS:
             asked.more_until = now + FORWARDED_MS
         else:
             asked.state = State.ANSWERED
@@ -234,7 +235,7 @@ class FanOut:
             return candidate.unknown
         # Near peers hold much the same records. Each answer that changed the top suggests that more is
         # missing. While the top is not full, any missing match would enter it.
-        enough = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MOST_SETTLED)
+        enough = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MAX_SETTLED_ANSWERS)
         return candidate.unknown and not (enough and len(self.scores) >= self.limit)
 
 
@@ -247,3 +248,6 @@ def _order(candidate: PeerCandidate) -> tuple[int, float, int, int, float, bytes
         candidate.rtt_ms or 0.0,
         candidate.device,
     )
+
+
+add_aliases(globals())

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.values import value_class
 
 QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
 """Share of meaning in the score. Keywords are often names, which a model does not know."""
-MOST_KEYWORDS = 3
+MAX_KEYWORDS = 3
 SURE_PLACE = 3
 """The item nearest to a question is lifted to this place. The sum alone would put it behind all texts that
 share a word such as "get"."""
-LEAST_COSINE = 0.4
+MIN_COSINE = 0.4
 """For an item without any word of the query."""
 FAR_HITS = 30
 """Far results whose titles and excerpts the asker embeds for one question. They take about a second."""
@@ -19,12 +20,12 @@ FAR_HITS = 30
 
 def is_question(text: str) -> bool:
     """Tell whether a query is more than keywords. Without spaces, two characters count as a word."""
-    return sum(max(1, sum(map(is_single_unspaced, word)) // 2) for word in text.split()) > MOST_KEYWORDS
+    return sum(max(1, sum(map(is_single_unspaced, word)) // 2) for word in text.split()) > MAX_KEYWORDS
 
 
 def least_cosine(unrelated: float) -> float:
     """Return the floor of a model, from its cosine for unrelated texts. Some models give these 0.7."""
-    return max(LEAST_COSINE, unrelated + (1 - unrelated) / 3)
+    return max(MIN_COSINE, unrelated + (1 - unrelated) / 3)
 
 
 @value_class
@@ -50,3 +51,6 @@ class Blend:
         # A home of one item has no spread.
         nearness = min(1.0, max(0.0, cosine - self.mean_cosine) / lead) if lead > 0 else 1.0
         return (1 - self.weight) * words, self.weight * self.best_words * nearness
+
+
+add_aliases(globals())

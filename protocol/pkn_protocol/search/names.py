@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from zlib import crc32
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
@@ -18,7 +19,7 @@ from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
 from pkn_protocol.text.word_hashes import word_hashes
 
-MOST_WORDS = 6
+MAX_QUERY_WORDS = 6
 """Longer queries ignore names. A whole title matches through the text, and each word costs an index
 lookup."""
 
@@ -34,7 +35,7 @@ class Name(IntEnum):
 
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
 """Weight of each `Name`. A word in the text alone scores at most 2.2."""
-_MOST_TITLE_WORDS = 4
+_MAX_TITLE_WORDS = 4
 _SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
@@ -63,7 +64,7 @@ def title_word_key(word: str) -> int:
 
 def title_keys(item: Item) -> dict[int, int]:
     """Return the further name postings by which a title is found whole, and a short one by its stop words."""
-    words = plain_words(item.title) if item.title.count(" ") < _MOST_TITLE_WORDS else ()
+    words = plain_words(item.title) if item.title.count(" ") < _MAX_TITLE_WORDS else ()
     return dict.fromkeys((title_key(item.title), *map(title_word_key, filter(stop_languages, words))), 0)
 
 
@@ -85,7 +86,10 @@ def name_score(names: Sequence[int | None], weights: Sequence[float], words: int
     """
     whole = sum(weights)
     found = sum(weight for name, weight in zip(names, weights, strict=True) if name is not None)
-    if words > MOST_WORDS or not found:
+    if words > MAX_QUERY_WORDS or not found:
         return 0.0
     best = max(name for name in names if name is not None)
     return float(WEIGHTS[best] * whole * (found / whole) ** (2 * words - 1))
+
+
+add_aliases(globals())

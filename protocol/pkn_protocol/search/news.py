@@ -8,6 +8,7 @@ from enum import StrEnum
 from operator import attrgetter
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
@@ -126,7 +127,7 @@ class Line:
 
 
 @value_class
-class Told:
+class NewsDigest:
     """News in display order. `left` lines did not fit. The lines cover every `seq` through `upto`."""
 
     lines: tuple[Line, ...]
@@ -134,7 +135,9 @@ class Told:
     upto: int
 
 
-def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | None = BUNDLE_ABOVE) -> Told:
+def lines_of(
+    pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | None = BUNDLE_ABOVE
+) -> NewsDigest:
     """Arrange news in at most `limit` lines, most personal first, then newest first.
 
     More than `bundle_above` pieces with one reason and one person, feed or saved question share a line.
@@ -142,7 +145,7 @@ def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | Non
     pairs are bundled. The latest arrivals that still do not fit wait for the next call.
     """
     if not pieces:
-        return Told((), 0, 0)
+        return NewsDigest((), 0, 0)
     lines = _bundled(pieces, bundle_above)
     if len(lines) > limit and bundle_above is not None:
         lines = _bundled(pieces, 1)
@@ -151,7 +154,7 @@ def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | Non
     last = max(map(_SEQ, pieces))
     upto = waiting[0].first - 1 if waiting else last
     shown.sort(key=_order)
-    return Told(tuple(shown), len(waiting), upto)
+    return NewsDigest(tuple(shown), len(waiting), upto)
 
 
 def _order(line: Line) -> tuple[int, bool, int, int]:
@@ -194,3 +197,6 @@ def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
         else:
             lines += [Line(piece, 1, piece.seq) for piece in group]
     return lines
+
+
+add_aliases(globals())

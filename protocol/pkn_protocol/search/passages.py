@@ -23,7 +23,7 @@ _LEAD_CHARS = 60
 _SIDE_BY_SIDE = 2
 """Marked words at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
-_MOST_SOUGHT = 64
+_MAX_PATTERN_TOKENS = 64
 """Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
 _REMEMBERED_CHARS = 32
 """Tokens up to this length are cached, since the texts of one answer share them."""
@@ -106,7 +106,7 @@ def _words_in(token: str, lang: str, wanted: frozenset[int]) -> tuple[Word, ...]
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
     """Yield the positions of tokens between white space, in any order."""
-    if len(tokens) > _MOST_SOUGHT:
+    if len(tokens) > _MAX_PATTERN_TOKENS:
         yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
         return
     spaced = f" {text} "

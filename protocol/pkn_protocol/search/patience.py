@@ -9,10 +9,11 @@ from collections.abc import Collection
 from dataclasses import field
 from enum import Enum, auto
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import dataclass, value_class
 
-LEAST_PATIENCE_MS = 25.0
+MIN_TIMEOUT_MS = 25.0
 """Shortest timeout. A busy machine takes this long to answer."""
 UNKNOWN_RTT_MS = 60.0
 NOBODY_YET_MS = 1000.0
@@ -128,13 +129,13 @@ class Patience:
         peer = asked.candidate
         if peer.silences:
             # A recently silent peer gets only as long as others took.
-            patience = self._slowest if self.answers else LEAST_PATIENCE_MS
+            patience = self._slowest if self.answers else MIN_TIMEOUT_MS
         elif not self.answers:
-            patience = max(LEAST_PATIENCE_MS, _RTT_FACTOR * self._rtt(peer))
+            patience = max(MIN_TIMEOUT_MS, _RTT_FACTOR * self._rtt(peer))
         elif peer.unknown:
-            patience = max(LEAST_PATIENCE_MS, _SLOWEST_FACTOR * self._explained(peer, _NEWS_TRIPS))
+            patience = max(MIN_TIMEOUT_MS, _SLOWEST_FACTOR * self._explained(peer, _NEWS_TRIPS))
         else:
-            patience = max(LEAST_PATIENCE_MS, self._explained(peer, 1.0))
+            patience = max(MIN_TIMEOUT_MS, self._explained(peer, 1.0))
         return max(asked.since + patience, asked.more_until)
 
     def _explained(self, peer: PeerCandidate, trips: float) -> float:
@@ -164,3 +165,6 @@ class Patience:
             )
             for asked in waited_for
         )
+
+
+add_aliases(globals())

@@ -9,7 +9,7 @@ from unicodedata import normalize
 
 from pkn_protocol.text.analysis import WORD_CHARS, analyse, normal_words
 from pkn_protocol.text.asked import plain_words
-from pkn_protocol.text.forms import TOLD_APART, without_points
+from pkn_protocol.text.forms import AMBIGUOUS_WORDS, without_points
 from pkn_protocol.text.normal import without_accents
 
 Phrases = Sequence[Sequence[str]]
@@ -57,7 +57,7 @@ def _read(text: str, phrases: Phrases, enough: Callable[[Iterable[bool]], bool])
     joined = _joined(plain_words(text))
     # Peers who do not tell C# from C ask for the phrase with a C.
     by_others = joined
-    if any(not TOLD_APART.isdisjoint(phrase) for phrase in phrases):
+    if any(not AMBIGUOUS_WORDS.isdisjoint(phrase) for phrase in phrases):
         by_others = _joined(normal_words(text))
     wanted = [folded(phrase) for phrase in phrases]
     found = (_contains(joined, phrase) or _contains(by_others, phrase) for phrase in wanted)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.caches import word_cache
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
@@ -16,16 +17,16 @@ from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
 from pkn_protocol.values import dataclass, value_class
 
-MOST_CHARS = 8192
+MAX_QUERY_CHARS = 8192
 """A few pasted paragraphs."""
-MOST_TERMS = 1024
+MAX_QUERY_TERMS = 1024
 """Most distinct terms looked up locally. Further terms add little."""
-MOST_SENT_CHARS = 1000
-MOST_SENT_TERMS = 64
+MAX_SENT_CHARS = 1000
+MAX_SENT_TERMS = 64
 """Scored and excluded terms together. Each costs every asked peer an index lookup."""
-_MOST_SENT_WORD_BYTES = 256
+_MAX_SENT_WORD_BYTES = 256
 
-_LEAST_STOP_WORDS = 2
+_MIN_STOP_WORDS = 2
 """A single stop word may be intended, or belong to another language."""
 _PARTICLES = frozenset("がでとにのはへもやを")
 _QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
@@ -45,11 +46,11 @@ class EmptyQuery(BadQuery):
 
 
 class QueryTooLong(BadQuery):
-    """More than MOST_CHARS characters."""
+    """More than MAX_QUERY_CHARS characters."""
 
 
 class TooManyTerms(BadQuery):
-    """More than MOST_TERMS excluded words."""
+    """More than MAX_QUERY_TERMS excluded words."""
 
 
 @value_class
@@ -167,9 +168,9 @@ def parse_query(
 
     Raises EmptyQuery, QueryTooLong or TooManyTerms, which are all BadQuery.
     """
-    if len(text) > MOST_CHARS:
+    if len(text) > MAX_QUERY_CHARS:
         raise QueryTooLong(
-            f"the query has {len(text)} characters; the maximum is {MOST_CHARS}: use fewer words"
+            f"the query has {len(text)} characters; the maximum is {MAX_QUERY_CHARS}: use fewer words"
         )
     plain: list[AskedWord] = []
     excluded: list[AskedWord] = []
@@ -195,16 +196,16 @@ def parse_query(
     stop = STOP_WORDS.get(guess_language(" ".join(spelt), ""), frozenset())
     plain = _with_meant_names(plain, text)
     telling = [word for word in plain if word.word not in stop or word.word.upper() in word.names] or plain
-    if len(plain) - len(telling) < _LEAST_STOP_WORDS:
+    if len(plain) - len(telling) < _MIN_STOP_WORDS:
         telling = plain
     known = {primary(lang) for lang in langs}
     without = _terms(list(dict.fromkeys(excluded)), known, beginning_with, excluded=True)
-    if len(without) + sum(map(len, excluded_phrases)) > MOST_TERMS:
-        raise TooManyTerms(f"more than {MOST_TERMS} words to leave out: use fewer")
+    if len(without) + sum(map(len, excluded_phrases)) > MAX_QUERY_TERMS:
+        raise TooManyTerms(f"more than {MAX_QUERY_TERMS} words to leave out: use fewer")
     terms = _terms(telling, known, beginning_with)
-    if len(terms) > MOST_SENT_TERMS:
+    if len(terms) > MAX_SENT_TERMS:
         # Repetition is emphasis in a short query, but noise in a long one.
-        terms = _terms(list(dict.fromkeys(telling)), known, beginning_with)[:MOST_TERMS]
+        terms = _terms(list(dict.fromkeys(telling)), known, beginning_with)[:MAX_QUERY_TERMS]
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
     return Query(text, terms, tuple(dict.fromkeys(phrases)), without, tuple(dict.fromkeys(excluded_phrases)))
@@ -255,10 +256,10 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 
     It keeps the most distinctive terms within the limits of SPEC, Search, and drops local stems.
     """
-    excluded = tuple(sent for term in query.excluded if (sent := _sent(term)) is not None)[:MOST_SENT_TERMS]
+    excluded = tuple(sent for term in query.excluded if (sent := _sent(term)) is not None)[:MAX_SENT_TERMS]
     phrases = [_sent_phrase(phrase) for phrase in query.phrases]
     excluded_phrases = [_sent_phrase(phrase) for phrase in query.excluded_phrases]
-    room = MOST_SENT_TERMS - len(excluded)
+    room = MAX_SENT_TERMS - len(excluded)
     kept_out: list[tuple[str, ...]] = []
     for phrase in filter(None, excluded_phrases):
         if len(phrase) < room:
@@ -272,12 +273,12 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
     words = dict.fromkeys(term.word for term in terms.values())
     unsent = {term.word for term in known.values()} - words.keys()
     found = Query(
-        query.text if len(query.text) <= MOST_SENT_CHARS else " ".join(words)[:MOST_SENT_CHARS],
+        query.text if len(query.text) <= MAX_SENT_CHARS else " ".join(words)[:MAX_SENT_CHARS],
         tuple(terms.values()),
         # A phrase with unsent terms would match nothing. Its stop words need not be terms.
         tuple(
-            phrase for phrase in phrases if 0 < len(phrase) <= MOST_SENT_TERMS and unsent.isdisjoint(phrase)
-        )[:MOST_SENT_TERMS],
+            phrase for phrase in phrases if 0 < len(phrase) <= MAX_SENT_TERMS and unsent.isdisjoint(phrase)
+        )[:MAX_SENT_TERMS],
         excluded,
         tuple(kept_out),
     )
@@ -287,7 +288,7 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 
 def received_text(query: Query) -> str:
     """Return a peer's query as typed. One that was too long has its phrases and exclusions beside `text`."""
-    text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MOST_SENT_CHARS]
+    text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
     if any(quoted or out for _, quoted, out in _parts(text)):
         return text
     rules = [
@@ -296,7 +297,7 @@ def received_text(query: Query) -> str:
         *(("-", phrase) for phrase in query.excluded_phrases),
     ]
     for sign, words in dict.fromkeys(rules):
-        if len(text) + len(part := " ".join(words).replace('"', " ")) < 2 * MOST_SENT_CHARS:
+        if len(text) + len(part := " ".join(words).replace('"', " ")) < 2 * MAX_SENT_CHARS:
             text += f' {sign}"{part}"'
     return text
 
@@ -314,7 +315,7 @@ def _sent_phrase(phrase: Sequence[str]) -> tuple[str, ...]:
 
 def _clipped(word: str) -> str:
     # Only scripts without spaces have words this long.
-    return word.encode()[:_MOST_SENT_WORD_BYTES].decode(errors="ignore")
+    return word.encode()[:_MAX_SENT_WORD_BYTES].decode(errors="ignore")
 
 
 def _parts(text: str) -> Iterator[tuple[str, bool, bool]]:
@@ -390,3 +391,6 @@ def has_phrase(text: str) -> bool:
     except BadQuery:
         return False
     return bool(query.phrases or query.excluded_phrases)
+
+
+add_aliases(globals())

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 
-MOST_TELLING = 24
+MAX_DISTINCTIVE_STEMS = 24
 """Stems to look up. This is enough to show the subject, and each costs an index lookup."""
 
 
@@ -26,9 +27,12 @@ def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], do
     )
     known = [stem for stem in classes if frequencies.get(stem, 0) > 1]
     known.sort(key=lambda stem: (-weights[stem] * CLASS_FREQUENCY[classes[stem]] ** 0.5, stem))
-    return known[:MOST_TELLING]
+    return known[:MAX_DISTINCTIVE_STEMS]
 
 
 def query_of_stems(stems: list[int]) -> Query:
     """Build a query for any of the stems. It has no words, so it gives no passages."""
     return Query("", tuple(Term("", frozenset({stem})) for stem in stems))
+
+
+add_aliases(globals())

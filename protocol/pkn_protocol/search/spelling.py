@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import Analyser, normal_words, words
 from pkn_protocol.text.languages import UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, without_accents
 
-LEAST_CHARS = 3
+MIN_WORD_CHARS = 3
 """Shorter words are one edit away from too many others."""
-MOST_CHARS = 24
+MAX_WORD_CHARS = 24
 """A longer word has too many neighbours to look up, and is seldom typed."""
 _ALPHABETS = (
     ("a", "\u024f", "abcdefghijklmnopqrstuvwxyz"),
@@ -22,7 +23,7 @@ _SAME_BEGINNING = 3
 """Words with one stem share a prefix at least this long, and differ in at most this many letters."""
 
 
-def slips(word: str) -> Iterator[str]:
+def typo_variants(word: str) -> Iterator[str]:
     """Yield each word that is one deletion, swap, substitution or insertion away from a normal word.
 
     Numbers, very long words and scripts without an alphabet yield nothing.
@@ -37,12 +38,12 @@ def slips(word: str) -> Iterator[str]:
             yield other
 
 
-def stems_of_slips(word: str, langs: Collection[str]) -> dict[int, list[str]]:
-    """Map the stems of a word's `slips` in these languages to the words that have them."""
+def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[str]]:
+    """Map the stems of a word's `typo_variants` in these languages to the words that have them."""
     found: dict[int, list[str]] = {}
     # Use new analysers, since a thousand non-words would flush the shared token cache.
     analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
-    for other in slips(word):
+    for other in typo_variants(word):
         normal = normal_form(other)
         for stem in {analyser.stem_of(normal) for analyser in analysers}:
             if stem is not None:
@@ -74,7 +75,7 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
 
 
 def _alphabet(word: str) -> str:
-    if not LEAST_CHARS <= len(word) <= MOST_CHARS:
+    if not MIN_WORD_CHARS <= len(word) <= MAX_WORD_CHARS:
         return ""
     for first, last, letters in _ALPHABETS:
         if all(char.isalpha() and first <= char <= last for char in word):
@@ -103,3 +104,6 @@ def _begin_alike(one: str, other: str) -> bool:
             break
         same += 1
     return same >= _SAME_BEGINNING and max(len(one), len(other)) - same <= _SAME_BEGINNING
+
+
+add_aliases(globals())

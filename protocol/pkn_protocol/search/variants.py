@@ -9,6 +9,7 @@ from enum import StrEnum
 
 import numpy as np
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
@@ -22,7 +23,7 @@ NEAR = 0.8
 """The least similarity of near-duplicates."""
 STILL_A_CUTTING = 0.25
 """A cutting less similar than this counts as a separate text."""
-LEAST_STEMS = 8
+MIN_COMPARED_STEMS = 8
 """Shorter texts are alike by chance."""
 _ROUNDING = 1e-6
 _SLOTS = 1024
@@ -119,7 +120,7 @@ class Variants:
         if one.payload is not None and two.payload is not None and one.payload.cid == two.payload.cid:
             return Likeness.SAME
         mine, theirs = self._classes(shown), self._classes(other)
-        long = min(len(mine), len(theirs)) >= LEAST_STEMS
+        long = min(len(mine), len(theirs)) >= MIN_COMPARED_STEMS
         if mine and theirs and one.sketch == two.sketch and (long or one.title == two.title):
             return Likeness.SAME
         if (shown.item_id, shown.audience) == (other.item_id, other.audience):
@@ -271,3 +272,6 @@ def _keys(record: Record) -> list[Cid | str]:
     payload = record.body.payload if isinstance(record.body, Item) else None
     keys = (*_names(record), _origin(record), None if payload is None else payload.cid, address_of(record))
     return [key for key in keys if key is not None]
+
+
+add_aliases(globals())

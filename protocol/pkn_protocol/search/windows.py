@@ -12,7 +12,7 @@ from pkn_protocol.text.passage_index import Starts
 
 _WINDOW_STEMS = 18
 """About as many as a result shows behind its first mark."""
-_MOST_TERMS = 32
+_MAX_TERMS = 32
 """The rarest terms of a pasted text decide. Each takes a row as long as the matches."""
 _HEADING_GAIN = 2.0
 """Added weight of a word that is a whole heading. The words of a longer one share it."""
@@ -28,7 +28,7 @@ def best_window(
     A window lies in one section. Ties go to a window that begins with two terms in a row, then to the first.
     """
     numbers = list(map(query.term_numbers.__getitem__, stems))
-    present = sorted(set(numbers), key=weights.__getitem__)[-_MOST_TERMS:]
+    present = sorted(set(numbers), key=weights.__getitem__)[-_MAX_TERMS:]
     terms, gains = np.array(numbers), np.array(weights)
     after = starts.stems.searchsorted(places, "right")
     passages = after - 1

@@ -21,7 +21,7 @@ WORDS = {
     APPROVED: "Approved.",
 }
 """The words that begin a comment with each mark, for programs that know no sign-offs."""
-MOST_ANSWERS = 16
+MAX_ANSWERED_REQUESTS = 16
 SIGNER_BYTES = 512
 """As long as the name in a profile."""
 _DAY_BYTES = 10
@@ -54,7 +54,7 @@ class SignOff:
 
 
 @value_class
-class Request:
+class SignOffRequest:
     """The records that count for a request. `said` begins with the first, and ends with the newest."""
 
     said: tuple[SignOff, ...]
@@ -105,7 +105,7 @@ def sign_off_of(record: Record) -> SignOff | None:
         calendar_day(fields.added("due", Fields.text, _DAY_BYTES) or ""),
         body.text.partition("\n\n")[2].strip(),
         None if request is None else () if record.extra.get("reminds") is True else reminds,
-        fields.added("answers", Fields.records, MOST_ANSWERS) or (),
+        fields.added("answers", Fields.records, MAX_ANSWERED_REQUESTS) or (),
         fields.added("signer", Fields.text, SIGNER_BYTES) or "",
     )
 
@@ -122,7 +122,9 @@ def age(one: SignOff) -> tuple[int, Cid]:
     return one.record.time, one.record.id
 
 
-def requests_among(marks: Iterable[SignOff], has_admin_right: Callable[[Record], bool]) -> list[Request]:
+def requests_among(
+    marks: Iterable[SignOff], has_admin_right: Callable[[Record], bool]
+) -> list[SignOffRequest]:
     """Find the requests on one item, newest first."""
     named: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
     askers: dict[Cid, AuthorId] = {}
@@ -139,5 +141,5 @@ def requests_among(marks: Iterable[SignOff], has_admin_right: Callable[[Record],
             continue
         counting = [one for one in group if one.record.author == first.asker or has_admin_right(one.record)]
         ended = next((one for one in counting if one.mark == REQUEST_ENDED), None)
-        found.append(Request(tuple(one for one in counting if one.mark == PLEASE_READ), ended))
+        found.append(SignOffRequest(tuple(one for one in counting if one.mark == PLEASE_READ), ended))
     return sorted(found, key=lambda one: age(one.first), reverse=True)

@@ -25,9 +25,9 @@ from pkn_protocol.values import value_class
 
 FORMAT = "pkn signatures 1"
 SUFFIX = ".jsonl"
-MOST_CONTENT_BYTES = 32 * 1024 * 1024
+MAX_CONTENT_BYTES = 32 * 1024 * 1024
 """The file is made and checked in memory."""
-MOST_FILE_BYTES = 8 * MOST_CONTENT_BYTES
+MAX_FILE_BYTES = 8 * MAX_CONTENT_BYTES
 """JSON writes a control character as six bytes."""
 _DOMAIN = b"pkn signatures v1\n"
 _DIGEST_BYTES = 32

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import CLIENT, SERVER
-from pkn_protocol.channel.messages import MOST_PROOFS, Want
+from pkn_protocol.channel.messages import MAX_PROOFS, Want
 from pkn_protocol.channel.messages import Circles as CirclesShown
 from pkn_protocol.reconciliation.sums import period_of
 from pkn_protocol.records.circles import bare_key_proof, membership_proof, open_circle_proof
@@ -15,17 +16,17 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.sync.facts import (
     PUBLIC_SCOPE,
     Circles,
+    ConnectionInfo,
     Horizon,
-    Meeting,
     RecordFacts,
     RowName,
     RowsQuery,
 )
 from pkn_protocol.sync.wants import PeerWant, Wanted, changed_by, common, want_changes, whole_want
 
-MOST_INSTANTS = 2
+MAX_CACHED_INSTANTS = 2
 """The local instant, and that of a peer whose clock is on the other side of the hour."""
-MOST_REFUSED = 4096
+MAX_REFUSED_RECORDS = 4096
 """Most held records that one peer may refuse. A peer should use floors, which cost one entry."""
 
 
@@ -46,7 +47,7 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
 class Agreement:
     """One connection's wants, proofs and refusals, which define the rows to compare."""
 
-    def __init__(self, meeting: Meeting) -> None:
+    def __init__(self, meeting: ConnectionInfo) -> None:
         self._meeting = meeting
         self._pair = meeting.pair
         self.wanted: Wanted = {}
@@ -125,7 +126,7 @@ class Agreement:
 
     def proofs_again(self) -> CirclesShown | None:
         """Return the last proofs sent, if any."""
-        return CirclesShown(self._shown[:MOST_PROOFS]) if self._shown else None
+        return CirclesShown(self._shown[:MAX_PROOFS]) if self._shown else None
 
     @property
     def proof_count(self) -> int:
@@ -174,28 +175,28 @@ class Agreement:
     def refuse(self, places: Mapping[Cid, RowName]) -> None:
         """Exclude held records that either side refused from comparisons.
 
-        Raises ChannelError above MOST_REFUSED.
+        Raises ChannelError above MAX_REFUSED_RECORDS.
         """
         for cid, name in places.items():
             refused = self._refused.setdefault(name, set())
             before = len(refused)
             refused.add(cid)
             self._refused_count += len(refused) - before
-        if self._refused_count > MOST_REFUSED:
-            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MOST_REFUSED} records are refused")
+        if self._refused_count > MAX_REFUSED_RECORDS:
+            raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_REFUSED_RECORDS} records are refused")
         if places:
             self._queries.clear()
 
     def refuse_here(self, ids: Sequence[Cid]) -> None:
         """Note records that this side refused."""
-        room = max(0, MOST_REFUSED - len(self._refused_here))
+        room = max(0, MAX_REFUSED_RECORDS - len(self._refused_here))
         self._refused_here.update(ids[:room])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
         """Note records stored from any connection, and tell whether this side had refused some.
 
         The peer omits those from its sums until the connection ends, so this side must too. Raises
-        ChannelError above MOST_REFUSED.
+        ChannelError above MAX_REFUSED_RECORDS.
         """
         if not self._refused_here:
             return False
@@ -214,7 +215,7 @@ class Agreement:
             for tag, owner in self._owners.items():
                 scopes[owner] = (*scopes.get(owner, ()), tag)
             shared = common(self.wanted, self.peer, self._pair)
-            if len(self._queries) >= MOST_INSTANTS:
+            if len(self._queries) >= MAX_CACHED_INSTANTS:
                 self._queries.clear()
             refused = {name: frozenset(ids) for name, ids in self._refused.items()}
             opened = tuple(sorted(self._open))
@@ -246,3 +247,6 @@ class Agreement:
             if self.may_have(record):
                 found.setdefault(self._pair.hash(record.author), []).append(record)
         return found
+
+
+add_aliases(globals())

@@ -5,19 +5,20 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.sync.facts import RecordFacts
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.values import value_class
 
 STORED_AT_ONCE = 1024
 """Records in a batch, enough to make the fsync a small part of the work."""
 STORED_BYTES_AT_ONCE = 4 * 1024 * 1024
-MOST_BATCHES = 3
+MAX_BATCHES = 3
 """Batches of one connection in progress: one is decoded, one verified and one written."""
-MOST_ORPHANS = 64
+MAX_ORPHANS = 64
 """Most records kept while their `device` record may still arrive."""
-MOST_STRAYS = 4096
+MAX_ORPHAN_IDS = 4096
 """Ids of further such records, which are fetched again when there is room."""
 
 
@@ -26,7 +27,7 @@ class _Part:
     """Blocks in order of arrival. Later records may depend on an `ordered` part."""
 
     blocks: tuple[bytes, ...]
-    how: How
+    how: ArrivalMode
     ordered: bool
     size: int
 
@@ -44,7 +45,7 @@ class Arrivals:
         self.count = 0
         """Records that are not on disk yet."""
 
-    def put(self, blocks: Sequence[bytes], how: How, *, ordered: bool) -> None:
+    def put(self, blocks: Sequence[bytes], how: ArrivalMode, *, ordered: bool) -> None:
         if blocks:
             queue = self._ordered if ordered else self._others
             queue.append(_Part(tuple(blocks), how, ordered, sum(map(len, blocks))))
@@ -62,7 +63,7 @@ class Arrivals:
         else:
             queue = self._others
             ordered_under_way = any(part.ordered for part in self._storing.values())
-            if not queue or only_ordered or ordered_under_way or len(self._storing) >= MOST_BATCHES:
+            if not queue or only_ordered or ordered_under_way or len(self._storing) >= MAX_BATCHES:
                 return None
         first = queue[0]
         blocks: list[bytes] = []
@@ -82,14 +83,14 @@ class Arrivals:
         if part is not None:
             self.count -= len(part.blocks)
 
-    def how(self, number: int) -> How:
+    def how(self, number: int) -> ArrivalMode:
         """Return how the records of a batch in progress arrived."""
         part = self._storing.get(number)
-        return How.FETCHED if part is None else part.how
+        return ArrivalMode.FETCHED if part is None else part.how
 
 
 class Orphans:
-    """One connection's records from unknown devices. Beyond MOST_ORPHANS only ids are kept."""
+    """One connection's records from unknown devices. Beyond MAX_ORPHANS only ids are kept."""
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, None] = {}
@@ -105,9 +106,9 @@ class Orphans:
         """Keep records, and tell whether any was not refused before."""
         new = [block for block in blocks if block not in self._given_up]
         for block in new:
-            if len(self._waiting) < MOST_ORPHANS:
+            if len(self._waiting) < MAX_ORPHANS:
                 self._waiting[block] = None
-            elif len(self._strays) < MOST_STRAYS and block not in self._waiting:
+            elif len(self._strays) < MAX_ORPHAN_IDS and block not in self._waiting:
                 self._strays[dag_cbor_cid(block)] = None
         return bool(new)
 
@@ -124,7 +125,7 @@ class Orphans:
     def give_up(self) -> tuple[Cid, ...]:
         """Take out the ids to refuse. The blocks stay for a late `device` record."""
         ids = (*map(dag_cbor_cid, self._waiting), *self._strays)
-        room = MOST_ORPHANS - len(self._given_up)
+        room = MAX_ORPHANS - len(self._given_up)
         self._given_up.update(dict.fromkeys(tuple(self._waiting)[:room]))
         self._waiting.clear()
         self._strays.clear()
@@ -136,3 +137,6 @@ class Orphans:
             self._waiting.pop(record.block, None)
             self._given_up.pop(record.block, None)
             self._strays.pop(record.id, None)
+
+
+add_aliases(globals())

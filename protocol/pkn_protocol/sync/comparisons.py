@@ -7,6 +7,7 @@ from dataclasses import field
 from functools import partial
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.reconciliation.compare import (
@@ -23,7 +24,7 @@ from pkn_protocol.reconciliation.sums import HOUR_MS, REFUSED_AHEAD_MS, comparis
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.allowance import Allowance
 from pkn_protocol.sync.effects import Compute, Computed, IdsRead, ReadIds, ReadRows
-from pkn_protocol.sync.facts import Meeting, RowChange, RowsQuery, RowsRead
+from pkn_protocol.sync.facts import ConnectionInfo, RowChange, RowsQuery, RowsRead
 from pkn_protocol.sync.kept_root import KeptRoot, RootsRead, roots_read
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.values import dataclass, value_class
@@ -32,7 +33,7 @@ COMPARE_EVERY_MS = 60_000
 """The dialling side compares this often, since a push may have been dropped."""
 PATIENCE_MS = 30_000
 """A comparison without progress for this long is abandoned."""
-LEAST_INTERVAL_MS = 200
+MIN_INTERVAL_MS = 200
 """Least time between this side's comparisons. It doubles with each `stale` answer."""
 BURST = 10
 ONE_IN_MS = 2_000
@@ -40,9 +41,9 @@ ONE_IN_MS = 2_000
 newest one over the limit waits."""
 STALE_OFTEN = 2
 """This many stale comparisons in a row mean that a want message was lost."""
-MOST_AT_DISTANCE_MS = 2 * HOUR_MS
+MAX_INSTANT_SKEW_MS = 2 * HOUR_MS
 """Releases up to 0.4 answer `stale` to an instant that is farther from their own."""
-MOST_HELD = 256
+MAX_QUEUED_MESSAGES = 256
 """Most messages that wait for the store before reading from the peer pauses."""
 
 ComparisonMessage: TypeAlias = (
@@ -82,7 +83,7 @@ class _ForRun:
 class Comparisons:
     """One connection's comparisons, at most one started by each side."""
 
-    def __init__(self, meeting: Meeting, agreement: Agreement, out: Outbox) -> None:
+    def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
         self._meeting = meeting
         self._agreement = agreement
         self._out = out
@@ -113,7 +114,9 @@ class Comparisons:
 
     @property
     def is_full(self) -> bool:
-        return any(run is not None and len(run.held) >= MOST_HELD for run in (self._own, self._other))
+        return any(
+            run is not None and len(run.held) >= MAX_QUEUED_MESSAGES for run in (self._own, self._other)
+        )
 
     def set_due(self, *, not_before: int = 0) -> None:
         """Compare as soon as possible after `not_before`."""
@@ -220,7 +223,7 @@ class Comparisons:
             root=root,
         )
         self._next_number += 2
-        self._not_before = now + LEAST_INTERVAL_MS
+        self._not_before = now + MIN_INTERVAL_MS
         self._own = _Run(machine, agreement.query(root.at), now)
         self._out.send(machine.start())
 
@@ -325,7 +328,7 @@ class Comparisons:
         elif run is self._other:
             self._other = None
         if result is Ended.STALE:
-            wait = min(LEAST_INTERVAL_MS << min(self._stale, 16), COMPARE_EVERY_MS)
+            wait = min(MIN_INTERVAL_MS << min(self._stale, 16), COMPARE_EVERY_MS)
             self._stale += 1
             self.want_was_lost |= self._stale >= STALE_OFTEN
             self.set_due(not_before=now + wait)
@@ -347,3 +350,6 @@ class Comparisons:
 
     def _is_current(self, run: _Run) -> bool:
         return run is self._own or run is self._other
+
+
+add_aliases(globals())

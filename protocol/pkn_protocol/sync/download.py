@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reconciliation.compare import Ended
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -11,25 +12,25 @@ from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.arrivals import Arrivals, Orphans
 from pkn_protocol.sync.comparisons import Comparisons
 from pkn_protocol.sync.effects import InStep, Request, StoreBatch
-from pkn_protocol.sync.facts import Meeting, Progress, RecordFacts, Stored
+from pkn_protocol.sync.facts import ConnectionInfo, Progress, RecordFacts, Stored
 from pkn_protocol.sync.fetch_queue import ASKED_MS, FetchQueue
 from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.outbox import Outbox
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 
-MOST_UNSTORED = 4096
+MAX_UNSTORED_RECORDS = 4096
 """Most requested or received records of one peer that are not on disk. It covers the batches in progress and
 the next one."""
 PASSED_OVER_MS = 1000
 """Delay before checking that other connections delivered the records left to them. It doubles while they have
 not."""
-MOST_FRUITLESS = 6
+MAX_BACKOFF_DOUBLINGS = 6
 """Doublings that reach about a minute, when other claims expire."""
 NOT_STORED_MS = 5000
 """Delay before retrying a failed write, as on a full disk. It doubles each time."""
-MOST_NOT_STORED_MS = 60_000
+MAX_STORE_RETRY_MS = 60_000
 UNKNOWN_DEVICE = "its device is not known"
 _REASON_CHARS = 200
 
@@ -42,7 +43,12 @@ class Download:
     """
 
     def __init__(
-        self, meeting: Meeting, shared: Shared, agreement: Agreement, comparisons: Comparisons, out: Outbox
+        self,
+        meeting: ConnectionInfo,
+        shared: Shared,
+        agreement: Agreement,
+        comparisons: Comparisons,
+        out: Outbox,
     ) -> None:
         self.records = 0
         """Number of records received."""
@@ -65,7 +71,7 @@ class Download:
 
     @property
     def is_full(self) -> bool:
-        return self._arrivals.count > MOST_UNSTORED
+        return self._arrivals.count > MAX_UNSTORED_RECORDS
 
     @property
     def is_busy(self) -> bool:
@@ -78,7 +84,7 @@ class Download:
 
     def start(self) -> None:
         """Store the peer's `device` record, which is needed to check its other records."""
-        self._arrivals.put([self._meeting.device_block], How.FETCHED, ordered=True)
+        self._arrivals.put([self._meeting.device_block], ArrivalMode.FETCHED, ordered=True)
 
     def end(self) -> None:
         self._queue.end()
@@ -89,19 +95,19 @@ class Download:
         author = self._agreement.author_of(push.author)
         if author is not None:
             self.records += len(push.blocks)
-            self._arrivals.put(push.blocks, How.PUSHED, ordered=True)
+            self._arrivals.put(push.blocks, ArrivalMode.PUSHED, ordered=True)
         return author
 
     def replied(self, number: int, records: m.Records, now: int) -> None:
         standing = self._queue.replied(number, len(records.blocks), now, more=records.more)
         if standing is not None:
             self.records += len(records.blocks)
-            self._arrivals.put(records.blocks, How.FETCHED, ordered=standing)
+            self._arrivals.put(records.blocks, ArrivalMode.FETCHED, ordered=standing)
 
     def request_failed(self, number: int) -> None:
         self._queue.failed(number)
 
-    def how(self, number: int) -> How:
+    def how(self, number: int) -> ArrivalMode:
         """Return how the records of a batch in progress arrived."""
         return self._arrivals.how(number)
 
@@ -125,7 +131,7 @@ class Download:
 
     def not_stored(self, number: int, now: int) -> None:
         wait = self._store_again
-        self._store_again = min(2 * wait, MOST_NOT_STORED_MS)
+        self._store_again = min(2 * wait, MAX_STORE_RETRY_MS)
         self._arrivals.stored(number)
         if not self._device_is_stored:
             self._store_device_at = now + wait
@@ -137,7 +143,7 @@ class Download:
         """Forget orphans that are on disk now, and try the others again after standing records."""
         self._orphans.now_held(records)
         if any(record.standing for record in records):
-            self._arrivals.put(self._orphans.try_again(), How.PUSHED, ordered=True)
+            self._arrivals.put(self._orphans.try_again(), ArrivalMode.PUSHED, ordered=True)
             self._store_next()
 
     def horizon_changed(self) -> None:
@@ -184,7 +190,7 @@ class Download:
 
     def _fetch_next(self, now: int) -> None:
         while True:
-            room = MOST_UNSTORED - self._arrivals.count - self._queue.requested
+            room = MAX_UNSTORED_RECORDS - self._arrivals.count - self._queue.requested
             number = self._out.number()
             fetch = self._queue.next_fetch(number, now, room)
             if fetch is None:
@@ -207,7 +213,7 @@ class Download:
         elif queue.was_asked:
             self._comparisons.set_due(not_before=now + ASKED_MS)
         if queue.passed_over and not queue.came:
-            self._fruitless = min(self._fruitless + 1, MOST_FRUITLESS)
+            self._fruitless = min(self._fruitless + 1, MAX_BACKOFF_DOUBLINGS)
         else:
             self._fruitless = 0
         queue.end_round()
@@ -225,5 +231,8 @@ class Download:
 
     def _refuse(self, ids: Sequence[Cid], reason: str) -> None:
         self._agreement.refuse_here(ids)
-        for at in range(0, len(ids), m.MOST_FETCHED):
-            self._out.send(m.Refused(tuple(ids[at : at + m.MOST_FETCHED]), reason[:_REASON_CHARS]))
+        for at in range(0, len(ids), m.MAX_FETCHED_RECORDS):
+            self._out.send(m.Refused(tuple(ids[at : at + m.MAX_FETCHED_RECORDS]), reason[:_REASON_CHARS]))
+
+
+add_aliases(globals())

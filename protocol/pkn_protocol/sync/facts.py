@@ -8,6 +8,7 @@ from functools import cached_property
 from itertools import chain
 from typing import NamedTuple, TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.reconciliation.rows import RowSum, SumTable
 from pkn_protocol.records.circles import EpochKey
@@ -103,7 +104,7 @@ Circles: TypeAlias = Mapping[bytes, Circle]
 
 
 @value_class
-class Meeting:
+class ConnectionInfo:
     """An authenticated connection. This side dialled if `outbound`. `transcript` covers both nonces."""
 
     device: DeviceId
@@ -195,3 +196,6 @@ class Progress:
 
     def __add__(self, other: Progress) -> Progress:
         return Progress(self.come + other.come, self.known + other.known)
+
+
+add_aliases(globals())

@@ -6,14 +6,15 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import TypeAlias
 
-from pkn_protocol.channel.messages import MOST_FETCHED, Fetch, ShortIds
+from pkn_protocol.aliases import add_aliases
+from pkn_protocol.channel.messages import MAX_FETCHED_RECORDS, Fetch, ShortIds
 from pkn_protocol.reconciliation.compare import LackingRow
 from pkn_protocol.reconciliation.sums import STANDING_PERIOD
 from pkn_protocol.records.ids import CID_BYTES, AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.facts import Progress
 from pkn_protocol.values import dataclass
 
-MOST_REQUESTS = 4
+MAX_CONCURRENT_FETCHES = 4
 """Concurrent fetches per connection, so that transfer and verification overlap. A channel allows 32 requests
 of all kinds."""
 PATIENCE_MS = 30_000
@@ -23,11 +24,11 @@ CLAIM_MS = 60_000
 expires so that a peer cannot withhold a record."""
 
 COME_MS = 60_000
-MOST_COME = 16_384
+MAX_RECENT_RECORDS = 16_384
 """Recently received records are not fetched, even if an earlier comparison found them missing."""
 
 ASKED_MS = 2_000
-MOST_ASKED = 4096
+MAX_GRAFTED_RECORDS = 4096
 """Records requested by a graft are not fetched for ASKED_MS. The time starts at the first request and does
 not restart within `CLAIM_MS`. Otherwise repeated empty announcements could block a record for ever."""
 
@@ -54,7 +55,7 @@ class Claims:
             self._come[(author, short_id(cid))] = now + COME_MS
         while self._come:
             name, until = next(iter(self._come.items()))
-            if until > now and len(self._come) <= MOST_COME:
+            if until > now and len(self._come) <= MAX_RECENT_RECORDS:
                 break
             del self._come[name]
 
@@ -68,7 +69,7 @@ class Claims:
             self._asked.popitem(last=False)
         for short in shorts:
             # An overflow causes extra fetches, never missed ones.
-            if len(self._asked) < MOST_ASKED:
+            if len(self._asked) < MAX_GRAFTED_RECORDS:
                 self._asked.setdefault((author, short), now)
 
     def is_asked(self, name: Name, now: int) -> bool:
@@ -133,7 +134,7 @@ class FetchQueue:
         self._queue: deque[_Wanted] = deque()
         self._queued = 0
         self._under_way: dict[int, _UnderWay] = {}
-        self._answered: deque[Name] = deque(maxlen=MOST_COME)
+        self._answered: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
         """The newest claims of answered requests. Their records may still fail to be stored."""
         self._come = 0
         self.came = 0
@@ -195,13 +196,13 @@ class FetchQueue:
 
     def next_fetch(self, number: int, now: int, most: int) -> Fetch | None:
         """Return a request for up to `most` records, or None if enough are open or none is needed."""
-        if len(self._under_way) >= MOST_REQUESTS or most <= 0:
+        if len(self._under_way) >= MAX_CONCURRENT_FETCHES or most <= 0:
             return None
         ids: list[Cid] = []
         shorts: dict[bytes, list[ShortId]] = {}
         names: list[Name] = []
         standing = bool(self._queue) and self._queue[0].standing
-        for entry, name in self._take(min(most, MOST_FETCHED), standing, now):
+        for entry, name in self._take(min(most, MAX_FETCHED_RECORDS), standing, now):
             names.append((entry.author, name))
             if len(name) == CID_BYTES:
                 ids.append(Cid(name))
@@ -274,3 +275,6 @@ class FetchQueue:
                 self.passed_over = True
         while self._queue and self._queue[0].at == len(self._queue[0].names):
             self._queue.popleft()
+
+
+add_aliases(globals())

@@ -10,12 +10,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.reconciliation.rows import ConnectionRoot, Key, RowSum, root_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowsQuery, RowsRead
 from pkn_protocol.values import value_class
 
-MOST_LATE_CHANGES = 10_000
+MAX_BUFFERED_CHANGES = 10_000
 """Most row changes buffered during a read. More cause a full reread."""
 
 
@@ -62,7 +63,7 @@ class KeptRoot:
         """
         if query is not self._asked:
             return None
-        late, kept = self._late, roots.version is not None and self._late_count <= MOST_LATE_CHANGES
+        late, kept = self._late, roots.version is not None and self._late_count <= MAX_BUFFERED_CHANGES
         self._asked, self._late, self._late_count = None, [], 0
         if self._whole is None:
             whole = ConnectionRoot(query.at)
@@ -91,7 +92,7 @@ class KeptRoot:
 
     def change(self, changes: Sequence[RowChange], version: int) -> None:
         """Apply the row changes that concern this connection."""
-        if self._asked is not None and self._late_count <= MOST_LATE_CHANGES:
+        if self._asked is not None and self._late_count <= MAX_BUFFERED_CHANGES:
             self._late.append((changes, version))
             self._late_count += len(changes)
         compared = self._everything
@@ -146,3 +147,6 @@ def roots_read(query: RowsQuery, answer: RowsRead, *, whole: bool) -> RootsRead:
         (even if author is None else parts[author])[key] = row
     roots = {author: root_of(rows, query.at) for author, rows in parts.items()}
     return RootsRead(root_of(even, query.at), roots, answer.version)
+
+
+add_aliases(globals())

@@ -10,7 +10,7 @@ from pkn_protocol.channel.messages import Leads, Want
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import Agreement, wanted_from
 from pkn_protocol.sync.comparisons import Comparisons
-from pkn_protocol.sync.facts import Circles, Horizon, Meeting
+from pkn_protocol.sync.facts import Circles, ConnectionInfo, Horizon
 from pkn_protocol.sync.fetch_queue import Claims
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import Wanted
@@ -61,7 +61,12 @@ class Negotiation:
     """One connection's negotiation. Each change of the agreement triggers a comparison."""
 
     def __init__(
-        self, meeting: Meeting, shared: Shared, agreement: Agreement, comparisons: Comparisons, out: Outbox
+        self,
+        meeting: ConnectionInfo,
+        shared: Shared,
+        agreement: Agreement,
+        comparisons: Comparisons,
+        out: Outbox,
     ) -> None:
         self._author = meeting.author
         self._shared = shared

@@ -17,8 +17,8 @@ from pkn_protocol.sync.effects import Answer, Effect, LookedUp, LookUpShorts, Se
 from pkn_protocol.sync.facts import (
     Circles,
     ConnectionId,
+    ConnectionInfo,
     Horizon,
-    Meeting,
     Progress,
     RecordFacts,
     RowChange,
@@ -27,10 +27,10 @@ from pkn_protocol.sync.facts import (
 from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.session import Session
 from pkn_protocol.sync.spreading import (
+    ArrivalMode,
     CompareDue,
     Eager,
     Give,
-    How,
     LookUp,
     Say,
     Spread,
@@ -51,7 +51,7 @@ class SyncNode:
         self._touched: dict[ConnectionId, None] = {}
         self._deadlines = Deadlines()
 
-    def connected(self, conn: ConnectionId, meeting: Meeting, now: int) -> list[Effect]:
+    def connected(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> list[Effect]:
         """Add an authenticated connection."""
         self._sessions[conn] = Session(conn, meeting, self._shared)
         return self._with(conn, now, lambda session: session.start(now))
@@ -100,7 +100,7 @@ class SyncNode:
     def published(self, records: Sequence[RecordFacts], now: int) -> list[Effect]:
         """Offer the user's newly stored records. Grants are sent separately."""
         if records:
-            self._spread(self._spreading.fresh(records, None, How.PUBLISHED, now), now)
+            self._spread(self._spreading.fresh(records, None, ArrivalMode.PUBLISHED, now), now)
         return self._effects(now)
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
@@ -219,7 +219,7 @@ class SyncNode:
     def _spread_stored(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
         """Report a stored batch to all sessions and the broadcast."""
         session = self._sessions.get(conn)
-        how = How.FETCHED if session is None else session.how(number)
+        how = ArrivalMode.FETCHED if session is None else session.how(number)
         near, circles = self._shared.horizon.distances, self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
         # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
@@ -232,7 +232,7 @@ class SyncNode:
         ]
         if relayed:
             self._spread(self._spreading.fresh(relayed, conn, how, now), now)
-        if how is How.PUSHED:
+        if how is ArrivalMode.PUSHED:
             passed_on = {record.id for record in relayed}
             settled = [record.id for record in outcome.added if record.id not in passed_on]
             settled += [*outcome.known, *(cid for ids in outcome.refused.values() for cid in ids)]

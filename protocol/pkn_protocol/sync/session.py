@@ -27,6 +27,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.ids import AuthorId, ShortId
@@ -36,7 +37,7 @@ from pkn_protocol.sync.comparisons import COMPARISON_MESSAGES, Comparisons
 from pkn_protocol.sync.download import Download
 from pkn_protocol.sync.facts import (
     ConnectionId,
-    Meeting,
+    ConnectionInfo,
     Progress,
     RecordFacts,
     RowChange,
@@ -45,10 +46,10 @@ from pkn_protocol.sync.facts import (
 )
 from pkn_protocol.sync.negotiation import Negotiation, Shared
 from pkn_protocol.sync.outbox import Outbox
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.sync.upload import Upload, in_parts
 
-MOST_ASKED = 8
+MAX_PENDING_JOBS = 8
 """Most peer messages in progress in the store or a thread, apart from comparisons and batches."""
 
 
@@ -58,7 +59,7 @@ class Session:
     Inputs raise ChannelError for a fault of the peer, and the node then calls `fail`.
     """
 
-    def __init__(self, conn: ConnectionId, meeting: Meeting, shared: Shared) -> None:
+    def __init__(self, conn: ConnectionId, meeting: ConnectionInfo, shared: Shared) -> None:
         self.conn = conn
         self.meeting = meeting
         self.out = Outbox(conn)
@@ -82,7 +83,7 @@ class Session:
     @property
     def is_full(self) -> bool:
         """Whether reading from the peer should pause."""
-        return self._comparisons.is_full or self._download.is_full or self._asked >= MOST_ASKED
+        return self._comparisons.is_full or self._download.is_full or self._asked >= MAX_PENDING_JOBS
 
     @property
     def is_bringing(self) -> bool:
@@ -233,7 +234,7 @@ class Session:
         """Read records of an author and push them."""
         self._upload.push_stored(author, shorts, hops)
 
-    def how(self, number: int) -> How:
+    def how(self, number: int) -> ArrivalMode:
         """Return how the records of a batch in progress arrived."""
         return self._download.how(number)
 
@@ -269,3 +270,6 @@ class Session:
         self._negotiation.work(now)
         self._download.work(now)
         self._comparisons.work(now)
+
+
+add_aliases(globals())

@@ -6,13 +6,14 @@ from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from typing import Protocol, TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.messages import Message
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
-from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
+from pkn_protocol.sync.facts import ConnectionId, ConnectionInfo, RecordFacts
 from pkn_protocol.values import value_class
 
 
-class How(Enum):
+class ArrivalMode(Enum):
     """The way a record arrived."""
 
     PUBLISHED = auto()
@@ -106,7 +107,7 @@ class Spreading(Protocol):
         """Connect to the node, once and before any other call."""
         ...
 
-    def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
+    def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
         """Add a connection after both sides sent their wants."""
         ...
 
@@ -119,7 +120,7 @@ class Spreading(Protocol):
         ...
 
     def fresh(
-        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
+        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
         """Relay newly stored records. `source` is None for the user's own."""
         ...
@@ -144,3 +145,6 @@ class Spreading(Protocol):
     def timer(self, now: int) -> Sequence[Spread]: ...
 
     def deadline(self) -> int | None: ...
+
+
+add_aliases(globals())

@@ -8,14 +8,14 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.effects import ReadRecords, RecordsRead, Reply, Send
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, Meeting, RecordFacts
+from pkn_protocol.sync.facts import PUBLIC_SCOPE, ConnectionInfo, RecordFacts
 from pkn_protocol.sync.outbox import Outbox
 
 
 class Upload:
     """One connection's outgoing records, limited to those that the peer may read."""
 
-    def __init__(self, meeting: Meeting, agreement: Agreement, out: Outbox) -> None:
+    def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
         self.records = 0
         """Number of records sent."""
         self._pair = meeting.pair
@@ -60,7 +60,7 @@ class Upload:
         for at, part in enumerate(parts, start=1):
             last = at == len(parts)
             self.records += len(part)
-            missing = tuple(read.missing[: m.MOST_FETCHED]) if last else ()
+            missing = tuple(read.missing[: m.MAX_FETCHED_RECORDS]) if last else ()
             self._out.put(Reply(self._out.conn, number, m.Records(part, missing, more=not last)))
 
     def _read(
@@ -85,7 +85,7 @@ def in_parts(blocks: Sequence[bytes]) -> Iterable[tuple[bytes, ...]]:
     part: list[bytes] = []
     size = 0
     for block in blocks:
-        if part and (size + len(block) > m.MOST_RECORD_BYTES or len(part) >= m.MOST_FETCHED):
+        if part and (size + len(block) > m.MAX_RECORD_BYTES or len(part) >= m.MAX_FETCHED_RECORDS):
             yield tuple(part)
             part, size = [], 0
         part.append(block)

@@ -11,6 +11,7 @@ from dataclasses import field
 from hashlib import blake2b
 from typing import TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.messages import Want, WantEntry
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -24,7 +25,7 @@ BELOW_FLOOR = "older than what is kept of its author"
 Floor: TypeAlias = tuple[int, Cid]
 """The lowest (time, id) that is wanted of an author."""
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
-MOST_AUTHORS = 65_536
+MAX_AUTHORS = 65_536
 """Most authors in a peer's want, several times a horizon of 10,000."""
 _ENTRIES_A_MESSAGE = 4096
 _HASH_PERSON = b"pkn want author1"
@@ -78,8 +79,8 @@ def changed_by(known: PeerWant, message: Want) -> PeerWant:
     for author in message.drop:
         floors.pop(author, None)
     floors.update({entry.author: entry.floor for entry in message.add})
-    if len(floors) > MOST_AUTHORS:
-        raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MOST_AUTHORS} authors are wanted")
+    if len(floors) > MAX_AUTHORS:
+        raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_AUTHORS} authors are wanted")
     return PeerWant(message.number, floors, message.more)
 
 
@@ -114,3 +115,6 @@ def common(wanted: Wanted, peer: PeerWant, key: PairKey) -> dict[AuthorId, Floor
         theirs = peer.floors[hashed]
         found[author] = max(mine, theirs) if mine is not None and theirs is not None else mine or theirs
     return found
+
+
+add_aliases(globals())

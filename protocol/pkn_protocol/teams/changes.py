@@ -16,8 +16,8 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.limits import KIND_BYTES, TIME_MOST
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Unknown
 from pkn_protocol.records.rosters import (
+    MAX_EPOCHS,
     MEMBER_NAME_BYTES,
-    MOST_EPOCHS,
     is_circle_name,
     member_name,
     name_in,
@@ -93,7 +93,7 @@ class Follows:
 
 
 @value_class
-class Mailbox:
+class SetMailbox:
     """Gives the circle a mailbox. `hint` tells members where it is; an empty one ends it."""
 
     hint: str
@@ -140,7 +140,9 @@ class Merge:
     """A change that only joins its parents. Acts of later programs are read as this."""
 
 
-Act: TypeAlias = Add | Remove | Key | Link | ReaderLink | Follows | Mailbox | Lost | OldEpoch | Former | Merge
+Act: TypeAlias = (
+    Add | Remove | Key | Link | ReaderLink | Follows | SetMailbox | Lost | OldEpoch | Former | Merge
+)
 
 
 @value_class
@@ -248,7 +250,7 @@ def _act(f: Fields) -> Act:
     act: Act = Merge()
     match name := f.text("act", KIND_BYTES):
         case "add":
-            first = f.optional_integer("first", 0, MOST_EPOCHS)
+            first = f.optional_integer("first", 0, MAX_EPOCHS)
             continues = f.take("continues") is True
             said = f.take("role")
             role = next((one for one in (READER, WRITER) if one == said), None)
@@ -262,7 +264,7 @@ def _act(f: Fields) -> Act:
         case "lost":
             act = Lost(decode_record(f.bytes("retraction", 1, RETRACTION_BYTES)), f.flag("final"))
         case "epoch":
-            act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MOST_EPOCHS))
+            act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MAX_EPOCHS))
         case "former":
             act = Former(_person(f), _name(f), f.flag("quit"), f.flag("past"))
         case "reader_link" | "follows" | "mailbox":
@@ -279,8 +281,8 @@ def _later_act(name: str, f: Fields) -> Act:
         hint = f.text("hint", HINT_BYTES, least=0)
         with suppress(BadField):
             if not hint:
-                return Mailbox(f.text("moved", HINT_BYTES), moves=True)
-        return Mailbox(hint)
+                return SetMailbox(f.text("moved", HINT_BYTES), moves=True)
+        return SetMailbox(hint)
     team = f.text("team", CHANGE_BYTES)
     return Follows(team) if is_circle_name(name_in(team) or "") else Merge()
 
@@ -310,7 +312,7 @@ def _fields(act: Act) -> dict[str, Value | None]:
             fields = {"act": "reader_link", "key": key, "until": until}
         case Follows(team):
             fields = {"act": "follows", "team": team}
-        case Mailbox(hint, moves):
+        case SetMailbox(hint, moves):
             fields = {"act": "mailbox", "hint": "" if moves else hint, "moved": hint if moves else None}
         case Lost(retraction, final):
             fields = {"act": "lost", "retraction": retraction.block, "final": final}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.changes import READER, Act, Add, Follows, Former, Mailbox, OldEpoch
+from pkn_protocol.teams.changes import READER, Act, Add, Follows, Former, OldEpoch, SetMailbox
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 
 
@@ -17,7 +17,7 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
     if isinstance(old, Team) and old.follows:
         yield Follows(old.follows)
     if isinstance(old, Team) and old.mailbox:
-        yield Mailbox(old.mailbox)
+        yield SetMailbox(old.mailbox)
     for one in sorted(old.people - old.admins - {founder}):
         readable = set(old.readable_by(one))
         first = max((after for after, tag in enumerate(tags, 1) if tag not in readable), default=0)

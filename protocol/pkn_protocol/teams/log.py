@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 from typing import TypeVar
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.signing import SigningKey
@@ -23,11 +24,11 @@ from pkn_protocol.teams.changes import (
     Key,
     Link,
     Lost,
-    Mailbox,
     Merge,
     OldEpoch,
     ReaderLink,
     Remove,
+    SetMailbox,
     sign_change,
 )
 
@@ -36,17 +37,17 @@ K = TypeVar("K")
 
 ORIGINAL = b""
 """The root of the changes that the owner of a circle's audience began."""
-MOST_PEOPLE = 500
+MAX_PEOPLE = 500
 """An admin adds nobody beyond them. Each epoch costs a proof on every connection."""
-MOST_CHANGES = 20_000
+MAX_CHANGES = 20_000
 """Decades of a full circle. The sets of what each change knows then take 27 MB."""
-MOST_BROUGHT = 256
+MAX_PLAIN_PER_SENDER = 256
 """Own changes that a plain member may bring, so that one alone cannot fill the log."""
-MOST_PLAIN = 2_000
+MAX_PLAIN_CHANGES = 2_000
 """Changes under plain seats, whoever brings them. The rest of the log is kept for admins."""
-MOST_GUESTS = 2 * MOST_PEOPLE
+MAX_LINK_GUESTS = 2 * MAX_PEOPLE
 """Seats after which a link is suspended. Guests who come and go would make the admins fill the log."""
-MOST_NAMED = 64
+MAX_SUMMARY_IDS = 64
 """Ids by which a peer says what it holds."""
 
 
@@ -219,13 +220,13 @@ class ChangeLog:
     def is_suspended(self, link: Cid) -> bool:
         """Tell whether a person who is no longer welcome may have a link's text."""
         unknown = ~self._knows[self._places[link]]
-        is_used_up = (self._acts[Add] & unknown).bit_count() >= MOST_GUESTS
+        is_used_up = (self._acts[Add] & unknown).bit_count() >= MAX_LINK_GUESTS
         return self.is_void(link) or is_used_up or bool(self._ending_links & unknown)
 
     def summary(self) -> tuple[Cid, ...]:
         """Name the heads, and ever older changes for a peer that lacks the heads."""
         older = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
-        return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MOST_NAMED]
+        return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MAX_SUMMARY_IDS]
 
     def heads_for(self, person: AuthorId) -> frozenset[Cid]:
         """Return the newest changes for a person: all for a member, else those that put them out."""
@@ -241,8 +242,8 @@ class ChangeLog:
         if self._plain == before._plain:
             return False
         own = [place for place in _bits(self._plain) if self.changes[place].author == sender]
-        brings_too_many = len(own) > MOST_BROUGHT and own[-1] >= len(before.changes)
-        return brings_too_many or self._plain.bit_count() > MOST_PLAIN
+        brings_too_many = len(own) > MAX_PLAIN_PER_SENDER and own[-1] >= len(before.changes)
+        return brings_too_many or self._plain.bit_count() > MAX_PLAIN_CHANGES
 
     def _listed(self, places: int, kind: type[A]) -> list[tuple[Change, A]]:
         changes = (self.changes[place] for place in _bits(places))
@@ -257,7 +258,7 @@ class ChangeLog:
 
     def _append(self, change: Change) -> bool:
         place, knows = len(self.changes), self._closure(change.parents)
-        if change.id in self or place >= MOST_CHANGES or not self._is_valid(change, knows):
+        if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, knows):
             return False
         self.changes.append(change)
         self._places[change.id] = place
@@ -268,7 +269,7 @@ class ChangeLog:
         _include(self._acts, type(act), place)
         if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
             self._plain |= 1 << place
-        if isinstance(act, Add | Link | ReaderLink | Follows | Mailbox | OldEpoch | Former):
+        if isinstance(act, Add | Link | ReaderLink | Follows | SetMailbox | OldEpoch | Former):
             self._note_voidable(change, place)
         if isinstance(act, Add):
             self._note_seat(act, place)
@@ -289,7 +290,7 @@ class ChangeLog:
         if self._removals.get(change.author, 0) & knows & ~self._knows[seat]:
             return False
         is_leaving = isinstance(act, Remove) and act.quit and act.person == change.author
-        is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows | Mailbox)
+        is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows | SetMailbox)
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
     def _note_voidable(self, change: Change, place: int) -> None:
@@ -349,3 +350,6 @@ def _bits(places: int) -> Iterator[int]:
         lowest = places & -places
         yield lowest.bit_length() - 1
         places ^= lowest
+
+
+add_aliases(globals())

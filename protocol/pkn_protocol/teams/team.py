@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import ClassVar, TypeAlias
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.rosters import NamedCircle, name_in
@@ -19,13 +20,13 @@ from pkn_protocol.teams.changes import (
     Former,
     Key,
     Link,
-    Mailbox,
     ReaderLink,
+    SetMailbox,
 )
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import dataclass
 
-MOST_RETURNS = 3
+MAX_RETURNS = 3
 """Times that a leaver came back unasked in release 0.3. Only `Team.leavers` has it, a released name."""
 
 
@@ -88,7 +89,9 @@ class Team:
         """The last hint of the mailbox: empty if it has ended, None if there never was one."""
         log = self.log
         said = [
-            (log.order(one.id), act.hint) for one, act in log.admin_acts(Mailbox) if not log.is_void(one.id)
+            (log.order(one.id), act.hint)
+            for one, act in log.admin_acts(SetMailbox)
+            if not log.is_void(one.id)
         ]
         return max(said, default=(None, None))[1]
 
@@ -96,13 +99,13 @@ class Team:
     def mailbox_move(self) -> Cid | None:
         """The last change that moved the mailbox."""
         log = self.log
-        moves = (one.id for one, act in log.admin_acts(Mailbox) if act.moves and not log.is_void(one.id))
+        moves = (one.id for one, act in log.admin_acts(SetMailbox) if act.moves and not log.is_void(one.id))
         return max(moves, key=log.order, default=None)
 
     @cached_property
     def mailbox_changes(self) -> list[Change]:
         """The changes of the mailbox that count, the deciding one last."""
-        changes = (change for change, _ in self.log.admin_acts(Mailbox) if not self.log.is_void(change.id))
+        changes = (change for change, _ in self.log.admin_acts(SetMailbox) if not self.log.is_void(change.id))
         return sorted(changes, key=lambda change: self.log.order(change.id))
 
     @property
@@ -149,7 +152,7 @@ class Team:
             act.person: act.past
             for change, act in self._mentions
             if act.person in out
-            and len(log.removals(act.person)) <= MOST_RETURNS
+            and len(log.removals(act.person)) <= MAX_RETURNS
             and not log.is_void(change)
             and (isinstance(act, Add) or act.quit)
             and all(how.quit or log.knows(change, removal.id) for removal, how in log.removals(act.person))
@@ -282,3 +285,6 @@ AnyCircle: TypeAlias = NamedCircle | Team
 def readers_of(circle: AnyCircle | None) -> frozenset[AuthorId]:
     """Return the members with the role `reader`. Rosters know no roles."""
     return circle.readers if isinstance(circle, Team) else frozenset()
+
+
+add_aliases(globals())

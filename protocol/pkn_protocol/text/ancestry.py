@@ -6,10 +6,11 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, S
 from heapq import heapify, heappop, heappush
 from typing import Generic, TypeAlias, TypeVar
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.merge import MergedText, merge_bases, merge_texts
 from pkn_protocol.values import value_class
 
-MOST_BASES = 16
+MAX_BASES = 16
 """Earlier versions that one merge reads. A page that needs more was written by a program to need them."""
 
 V = TypeVar("V", bound=Hashable)
@@ -82,7 +83,7 @@ def plan_merge(
 
     Where two people merged the same versions, there are several nearest ancestors. Their merge is the base.
     """
-    left = MOST_BASES
+    left = MAX_BASES
 
     def plan(some: Iterable[V]) -> MergePlan[V]:
         ordered = sorted(some, key=age)
@@ -141,3 +142,6 @@ def _base_text(plan: MergePlan[V], text_of: Callable[[V], str | None]) -> str | 
             return None
         text = merge_bases(_base_text(base, text_of), text, further)
     return text
+
+
+add_aliases(globals())

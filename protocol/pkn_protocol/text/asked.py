@@ -10,7 +10,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
 from pkn_protocol.text.forms import (
     ALIASES,
-    TOLD_APART,
+    AMBIGUOUS_WORDS,
     Piece,
     PieceKind,
     cased_names,
@@ -100,7 +100,7 @@ def _asked(token: str) -> Iterator[AskedWord]:
             yield AskedWord(word, word, names=(word,), exact=(word,))
         elif piece.kind is PieceKind.RUN:
             yield AskedWord(word, word)
-        elif word in TOLD_APART:
+        elif word in AMBIGUOUS_WORDS:
             name = (exact_name(word),)
             yield AskedWord(word, word, names=name, exact=name if len(word) == 1 else ())
         else:

@@ -10,7 +10,7 @@ from hashlib import blake2b
 from pkn_protocol.values import value_class
 
 BEGIN, MIDDLE, END = "<" * 7, "=" * 7, ">" * 7
-MOST_WORDINGS = 16
+MAX_WORDINGS = 16
 """Wordings in one place, and places within each other. No merge has more versions."""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 NAMED_MARK = re.compile(rf"^({BEGIN}|{END}) (.*)", re.MULTILINE)
@@ -40,7 +40,7 @@ def disputes_in(lines: Sequence[str]) -> list[Dispute]:
     marks = [line.rstrip("\r\n") for line in lines]
     middles = _middles(marks)
     for number, mark in enumerate(marks):
-        if mark == BEGIN and len(opened) < MOST_WORDINGS:
+        if mark == BEGIN and len(opened) < MAX_WORDINGS:
             opened.append((number, [[[]]]))
         elif opened and number in middles:
             opened[-1][1].append([[]])
@@ -48,7 +48,7 @@ def disputes_in(lines: Sequence[str]) -> list[Dispute]:
             begin, sides = opened.pop()
             wordings = [one for side in sides for one in side]
             # A text that only lists the marks has no words between them.
-            is_place = len(sides) > 1 and len(wordings) <= MOST_WORDINGS and any(wordings)
+            is_place = len(sides) > 1 and len(wordings) <= MAX_WORDINGS and any(wordings)
             if is_place:
                 while found and found[-1].begin > begin:
                     found.pop()

@@ -11,7 +11,7 @@ from pkn_protocol.text.matching import LineMatcher, lines_of
 _WORD = re.compile(r"\w+")
 _ALIKE = 0.5
 """Share of common words from which on a line is another wording, not another line."""
-_MOST_PAIRS = 200_000
+_MAX_LINE_PAIRS = 200_000
 """Pairs of lines compared by their words in one place."""
 
 
@@ -62,7 +62,7 @@ def _spaced(text: str) -> tuple[list[_Line], int]:
 
 def _reworded(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]:
     """The old lines, with each new one in the place of that which it rewords, or as a further one."""
-    words = [] if len(old) * len(new) > _MOST_PAIRS else [_words(line) for line in old]
+    words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_words(line) for line in old]
     found: list[_Line] = []
     at = 0
     for number, line in enumerate(new):

@@ -63,8 +63,8 @@ _CHECKED_BYTES = 64 * 1024
 _GOOD_PER_STRAY = 2
 # Most of the files that are not in UTF-8 are in the code page of Western Windows.
 _COMMON = {"cp1252": 1.5, "cp1257": 0.6, "cp850": 0.7, "iso8859-2": 0.8}
-_LEAST_WEIGHT = 0.001
-_MOST_SEEN = 2000
+_MIN_WEIGHT = 0.001
+_MAX_SAMPLED_CHARS = 2000
 _WITHIN_WORDS = "’·‐\xad"
 # Where the alphabets end: Latin, Greek, Cyrillic, Armenian, Hebrew, Arabic.
 _ALPHABETS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
@@ -205,7 +205,7 @@ def _weighed(data: bytes) -> str | None:
         weight *= 1 if "þ" in text else _COMMON.get(codec, 1)
         if best is None or weight > best[0]:
             best = weight, codec
-    return None if best is None or best[0] < _LEAST_WEIGHT else best[1]
+    return None if best is None or best[0] < _MIN_WEIGHT else best[1]
 
 
 def _oddity(text: str) -> float:
@@ -228,7 +228,7 @@ def _oddity(text: str) -> float:
                     or (before.isalpha() and _script(before) != _script(char))
                     or (after.isalpha() and _script(after) != _script(char))
                 )
-            if seen >= _MOST_SEEN:
+            if seen >= _MAX_SAMPLED_CHARS:
                 break
         before = char
     return odd / max(seen, 1)

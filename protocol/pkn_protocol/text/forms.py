@@ -9,11 +9,12 @@ from enum import Enum, auto
 from typing import NamedTuple
 from unicodedata import decimal, normalize
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.analysis import pieces
 from pkn_protocol.text.languages import STOP_WORDS
 
-TOLD_APART = frozenset({"c", "f", "g", "j", "net"})
+AMBIGUOUS_WORDS = frozenset({"c", "f", "g", "j", "net"})
 """Words that are also a part of names such as C# and .NET, which analysis 1 takes for the same."""
 ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "golang": "Go"}
 """Words that say the name of something with signs or capitals."""
@@ -27,7 +28,7 @@ STOP_NAMES = frozenset(
 """Stop words that name something if they are written so. They are hashed in capitals."""
 _BEFORE_NET = ("ado", "asp", "ml", "vb")
 
-_MOST_PARTS = 4
+_MAX_COMPOUND_PARTS = 4
 """Longer compounds are addresses and paths, which people type with their separators."""
 _SEPARATORS = "-_.'’‐‑"
 _SEPARATOR = re.compile(f"[{_SEPARATORS}]")
@@ -58,7 +59,7 @@ _LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
 _DIGIT = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
 _TYPED_UMLAUT = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
-_LEAST_UMLAUT_CHARS = 5
+_MIN_UMLAUT_CHARS = 5
 """Shorter words with such letters are mostly of other languages."""
 
 
@@ -95,7 +96,7 @@ def read_pieces(normal: str) -> Iterator[Piece]:
 def _word_at(normal: str, start: int, end: int) -> Piece:
     """A word, or the name that it is a part of."""
     word = normal[start:end]
-    if word not in TOLD_APART:
+    if word not in AMBIGUOUS_WORDS:
         return Piece(start, end, word, PieceKind.WORD)
     if word == "net":
         before = normal[: max(start - 1, 0)]
@@ -120,7 +121,7 @@ def in_run(run: Piece) -> Iterator[Piece]:
 
 
 def exact_name(word: str) -> str:
-    """What is hashed for a word of `TOLD_APART` where it names itself."""
+    """What is hashed for a word of `AMBIGUOUS_WORDS` where it names itself."""
     return f"{word}="
 
 
@@ -141,7 +142,7 @@ def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator
     for match in _COMPOUND.finditer(normal):
         parts = _SEPARATOR.split(match.group())
         elided = ("'" in match.group() or "’" in match.group()) and not stop_words.isdisjoint(parts)
-        if len(parts) <= _MOST_PARTS and not elided and not all(map(str.isdecimal, parts)):
+        if len(parts) <= _MAX_COMPOUND_PARTS and not elided and not all(map(str.isdecimal, parts)):
             yield "".join(parts)
 
 
@@ -174,7 +175,10 @@ def umlauts(word: str) -> Iterator[str]:
         typed = word.translate(_UMLAUTS)
         if typed != word:
             yield typed
-    elif len(word) >= _LEAST_UMLAUT_CHARS:
+    elif len(word) >= _MIN_UMLAUT_CHARS:
         plain = _TYPED_UMLAUT.sub(r"\1", word)
         if plain != word:
             yield plain
+
+
+add_aliases(globals())

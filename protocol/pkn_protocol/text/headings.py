@@ -13,7 +13,7 @@ _KEY_BITS = 0x696969
 """An arbitrary mask that separates the stems of headings from the same stems in texts."""
 _FREQUENCIES = {1: 8, 2: 3, 3: 2}
 """By the number of a heading's stems. A word says most about a section if it is the whole heading."""
-_MOST_CHARS = 300
+_MAX_HEADING_CHARS = 300
 _FIELDS = re.compile(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
 # The scanner of blocks would cost a newcomer a fifth more. `test_one_reading.py` holds these rules to the
 # renderer's. They miss headings within lists and quotes.
@@ -43,12 +43,12 @@ def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
             margin = len(item[1]) if item and item.start() <= start < item.end() else 0
             at = _code_end(line, margin)
         elif words is not None:
-            if len(words) <= _MOST_CHARS:
+            if len(words) <= _MAX_HEADING_CHARS:
                 yield start, end, words.strip()
         elif start and not (line[0].strip() == MIDDLE and _is_in_conflict(text, start)):
             above = text.rfind("\n", 0, start - 1) + 1
             if (
-                start - above <= _MOST_CHARS
+                start - above <= _MAX_HEADING_CHARS
                 and _UNDERLINED.match(text, above)
                 and text[above:start].strip("-= \t\r\n")
             ):
@@ -69,7 +69,7 @@ def _code_end(opening: re.Match[str], margin: int) -> int:
 
 
 def _is_in_conflict(text: str, place: int) -> bool:
-    near = max(0, place - 10 * _MOST_CHARS)
+    near = max(0, place - 10 * _MAX_HEADING_CHARS)
     return text.rfind(BEGIN, near, place) > text.rfind(END, near, place)
 
 

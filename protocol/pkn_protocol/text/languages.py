@@ -12,7 +12,7 @@ from struct import Struct
 from pkn_protocol.caches import word_cache
 from pkn_protocol.text.letters import LATIN_LANGUAGES, lane, table, triples
 from pkn_protocol.text.stop_words import STOP_WORDS as STOP_WORDS
-from pkn_protocol.text.telltales import told_language
+from pkn_protocol.text.telltales import guess_by_telltale_words
 
 STEMMERS = {"de": "german", "en": "english", "es": "spanish", "fr": "french", "ru": "russian"}
 """Language to Snowball algorithm; words of other languages are not stemmed."""
@@ -74,7 +74,7 @@ _SCRIPTS = sorted(
 _STARTS = [first for first, _, _ in _SCRIPTS]
 _READ_CHARS = 300
 """As much of a text's beginning and of its middle is read for the guess: a hundred words together."""
-_LEAST_SHARE = 3
+_SCRIPT_SHARE_DIVISOR = 3
 """A script decides when it has at least one in so many letters."""
 _TELLING_SHARE = 50
 """A language's own letters decide when they are at least one in so many of the script's."""
@@ -83,7 +83,7 @@ _FEWEST_WORDS = 3
 _STOP_WORD_VALUE = 6
 """What a frequent word says for its language, in the figures of `letters`."""
 _DEFAULT_VALUE = 6
-_LEAST_LEAD = 4
+_MIN_SCORE_MARGIN = 4
 _FENCED = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
 _CODE = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD = re.compile(r"[^\W\d_]+")
@@ -117,7 +117,7 @@ def guess_language(text: str, default: str) -> str:
         read = f"{prose[:_READ_CHARS]} {prose[middle : middle + _READ_CHARS]}"
     if "`" in read or "<" in read or "http" in read:
         read = _CODE.sub(" ", read)
-    return told_language(read, default) or _by_script(read) or _by_words(read, default) or default
+    return guess_by_telltale_words(read, default) or _by_script(read) or _by_words(read, default) or default
 
 
 def _by_script(text: str) -> str | None:
@@ -137,7 +137,7 @@ def _by_script(text: str) -> str | None:
     for own, shared in (("ja", "zh"), ("uk", "ru"), ("sr", "ru")):
         if counts[own] and counts[own] * _TELLING_SHARE >= counts[shared]:
             counts[own] += counts.pop(shared, 0)
-    if sum(counts.values()) * _LEAST_SHARE < max(letters, 1):
+    if sum(counts.values()) * _SCRIPT_SHARE_DIVISOR < max(letters, 1):
         return None
     return max(sorted(counts), key=lambda lang: counts[lang])
 
@@ -156,7 +156,7 @@ def _by_words(text: str, default: str) -> str | None:
         total += lane(default, _DEFAULT_VALUE)
     values = _LANES.unpack(total.to_bytes(_LANES.size, "little"))
     second, most = sorted(values)[-2:]
-    return LATIN_LANGUAGES[values.index(most)] if most - second >= _LEAST_LEAD else None
+    return LATIN_LANGUAGES[values.index(most)] if most - second >= _MIN_SCORE_MARGIN else None
 
 
 @word_cache(maxsize=16_384)

@@ -6,7 +6,9 @@ from collections.abc import Sequence
 from difflib import Match, SequenceMatcher
 from itertools import accumulate
 
-MOST_STEPS = 10_000_000
+from pkn_protocol.aliases import add_aliases
+
+MAX_STEPS = 10_000_000
 """Pairs of equal lines that one comparison looks at: some seconds. Texts that people write need thousands."""
 
 
@@ -15,7 +17,7 @@ class TooDifferent(ValueError):
 
 
 class LineMatcher(SequenceMatcher[str]):
-    """`difflib`'s matcher, which gives up after `MOST_STEPS`.
+    """`difflib`'s matcher, which gives up after `MAX_STEPS`.
 
     All methods raise TooDifferent.
     """
@@ -23,7 +25,7 @@ class LineMatcher(SequenceMatcher[str]):
     a: Sequence[str]
     b2j: dict[str, list[int]]
     _steps: list[int] | None = None
-    _left = MOST_STEPS
+    _left = MAX_STEPS
 
     def find_longest_match(
         self, alo: int = 0, ahi: int | None = None, blo: int = 0, bhi: int | None = None
@@ -39,3 +41,6 @@ class LineMatcher(SequenceMatcher[str]):
 def lines_of(text: str) -> list[str]:
     """The lines of a text without their ends; those of Windows count as any other."""
     return text.replace("\r\n", "\n").split("\n")
+
+
+add_aliases(globals())

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from unicodedata import category, combining, normalize
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.unassigned import UNASSIGNED
 
 # Invisible inside words: soft hyphen, joiners, marks of direction, selectors of glyph variants. U+200B (zero
@@ -19,7 +20,7 @@ _MARKS = re.compile("[\u0300-\u036f]+")
 _PLAIN_LETTERS = str.maketrans(
     {"æ": "ae", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ø": "o", "œ": "oe", "ŧ": "t"}
 )
-MOST_MARKS = 32
+MAX_COMBINING_MARKS = 32
 """Marks in succession that count; normal forms sort them, in quadratic time. Real text has fewer than ten."""
 _HALFWIDTH_MARKS = "\uff9e\uff9f"
 _JAMO_THAT_JOIN = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
@@ -37,13 +38,13 @@ def normal_form(text: str) -> str:
 
 
 def _with_few_marks(text: str) -> str:
-    if len(text) <= MOST_MARKS:
+    if len(text) <= MAX_COMBINING_MARKS:
         return text
     kept: list[str] = []
     marks = 0
     for char in text:
         marks = marks + 1 if category(char)[0] == "M" or char in _HALFWIDTH_MARKS else 0
-        if marks <= MOST_MARKS:
+        if marks <= MAX_COMBINING_MARKS:
             kept.append(char)
     return "".join(kept)
 
@@ -94,3 +95,6 @@ def _joins(char: str) -> bool:
     if _IGNORED.match(char) or _JAMO_THAT_JOIN.match(char):
         return True
     return combining(normalize("NFKD", char)[0]) != 0
+
+
+add_aliases(globals())

@@ -20,7 +20,7 @@ from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
 
-_LEAST_CHARS, _USUAL_MOST_CHARS = 140, 400
+_MIN_PASSAGE_CHARS, _USUAL_MOST_CHARS = 140, 400
 _END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
 """The end of a sentence, a paragraph, a list item or a row."""
 _SPACE = re.compile(r"\s+")
@@ -151,7 +151,7 @@ def _divide(text: str, at: int, *, is_markdown: bool) -> Iterator[tuple[int, int
     pages = ((one.end(), one.end(), "") for one in re.finditer(f"{PAGE_BREAK}+", text))
     for start, end, heading in (*(find_headings(text) if is_markdown else pages), (len(text), len(text), "")):
         while at < start:
-            least, most = at + _LEAST_CHARS, min(start, at + _USUAL_MOST_CHARS)
+            least, most = at + _MIN_PASSAGE_CHARS, min(start, at + _USUAL_MOST_CHARS)
             cut = _END.search(text, least, most) or _SPACE.search(text, most, start)
             if cut and is_markdown:
                 cut = _REST_OF_MARKUP.match(text, cut.end(), start) or cut

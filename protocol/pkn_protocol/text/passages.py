@@ -24,13 +24,13 @@ _DISTINCT_BYTES = 32
 """Less text than this may well stand in an unrelated sentence."""
 _MARGIN_BYTES = 8
 """A place must be this much more like the quote than its twins were. Less may be chance."""
-_CHANCE_BYTES = 4
+_COINCIDENCE_BYTES = 4
 """Any two contexts may share less."""
-_MOST_PLACES = 1000
+_MAX_OCCURRENCES = 1000
 _PIECE_CHARS = 10
 """Of the context that shows where a reworded passage may be."""
-_MOST_WINDOWS = 3
-_MOST_REPEATS = 20_000
+_MAX_WINDOWS = 3
+_MAX_WORD_PAIRS = 20_000
 """Pairs of equal words in one comparison. Quotes and texts come from peers."""
 _KEPT_SHARE = 0.6
 """Of a passage, and of its sentence."""
@@ -147,7 +147,7 @@ class Passages:
         # Lines may be added around words that stand nowhere else, and whose sentence has lost nothing.
         is_single = quote.twins is None and len(places) == 1 and own.total() > 1
         intact = places[0] if is_single and own <= Counter(self._sentence_at(places[0])) else None
-        found = {self._aligned(quote, one, intact) for one in islice(self._windows(quote), _MOST_WINDOWS)}
+        found = {self._aligned(quote, one, intact) for one in islice(self._windows(quote), _MAX_WINDOWS)}
         kept = [one for one in found if one and (one == intact or self._kept(own, one) >= _KEPT_SHARE)]
         if len(kept) != 1:
             return None
@@ -172,7 +172,7 @@ class Passages:
         there = list(_TOKEN.finditer(whole))
         matcher = SequenceMatcher(None, [one[0] for one in there], [one[0] for one in here], autojunk=False)
         positions: dict[str, list[int]] = matcher.b2j  # type: ignore[attr-defined]
-        if sum(len(positions.get(one[0], ())) for one in there) > _MOST_REPEATS:
+        if sum(len(positions.get(one[0], ())) for one in there) > _MAX_WORD_PAIRS:
             return None
         kept: tuple[list[re.Match[str]], ...] = ([], [], [])
         for block in matcher.get_matching_blocks():
@@ -199,7 +199,7 @@ class Passages:
     def _equal(self, quote: Quote) -> list[Span]:
         """Find the very words of a quote. Very common ones count only within their nearest context."""
         words = squeezed(quote.exact)
-        if len(found := _places(self._tight, words)) == _MOST_PLACES:
+        if len(found := _places(self._tight, words)) == _MAX_OCCURRENCES:
             before, after = squeezed(quote.before)[-_PIECE_CHARS:], squeezed(quote.after)[:_PIECE_CHARS]
             found = [at + len(before) for at in _places(self._tight, before + words + after)]
         return [self._span(at, at + len(words)) for at in found]
@@ -232,7 +232,7 @@ class Passages:
         )
 
 
-def _places(text: str, words: str, most: int = _MOST_PLACES) -> list[int]:
+def _places(text: str, words: str, most: int = _MAX_OCCURRENCES) -> list[int]:
     found, at = list[int](), -1
     while words and len(found) < most and (at := text.find(words, at + 1)) >= 0:
         found.append(at)
@@ -250,7 +250,7 @@ def _is_clear(quote: Quote, fit: tuple[int, int], index: int, count: int) -> boo
     if sum(map(min, fit, own)) <= twins.likeness:
         # Where an entry of a list is deleted, an equal one beside it gets its context on one side.
         weak = [one for one, size in zip(fit, sizes, strict=True) if one <= twins.likeness and one < size]
-        if weak and not (is_in_order and max(weak) < _CHANCE_BYTES and sum(fit) > _MARGIN_BYTES):
+        if weak and not (is_in_order and max(weak) < _COINCIDENCE_BYTES and sum(fit) > _MARGIN_BYTES):
             return False
     if fit == sizes or is_in_order:
         return sum(fit) > twins.likeness

@@ -11,16 +11,17 @@ from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import ANALYSER, STEM_BITS, analyse
 from pkn_protocol.values import value_class
 
-MOST_STEMS = 1024
+MAX_STEMS = 1024
 """Distinct stems in a sketch: what the summaries of a shelf of books can afford (some 2 KiB each)."""
 FIRST_STEMS = 32
 """Of a longer text's distinct stems the first ones, which are its title's, are kept whatever their count."""
-MOST_BYTES = 4 + 2304
+MAX_BYTES = 4 + 2304
 """No sketch is longer: 1,024 entries of 17 bits, and gaps that sum to less than 1,024 more."""
-LEAST_COUNT = (1, 2, 3, 5)
+MIN_COUNT = (1, 2, 3, 5)
 """The least number of occurrences that each class stands for: 1, 2, 3 to 4, 5 and more."""
 CLASS_FREQUENCY = (1.0, 2.0, 3.4, 8.0)
 """What a class counts as when it is scored (SPEC, Search)."""
@@ -94,10 +95,10 @@ def encode_sketch(sketch: Sketch) -> bytes:
 def _most_telling(counts: Counter[int]) -> list[tuple[int, int]]:
     # A counter keeps the order of first occurrence, and so do sorting and slicing.
     entries = list(counts.items())
-    if len(entries) <= MOST_STEMS:
+    if len(entries) <= MAX_STEMS:
         return entries
     others = sorted(entries[FIRST_STEMS:], key=lambda entry: -entry[1])
-    return entries[:FIRST_STEMS] + others[: MOST_STEMS - FIRST_STEMS]
+    return entries[:FIRST_STEMS] + others[: MAX_STEMS - FIRST_STEMS]
 
 
 def decode_sketch(blob: bytes) -> Sketch:
@@ -118,13 +119,13 @@ def stem_count(blob: bytes) -> int:
     """
     if len(blob) < HEADER_BYTES:
         raise BadSketch("shorter than its header")
-    if len(blob) > MOST_BYTES:
-        raise BadSketch(f"{len(blob)} bytes; at most {MOST_BYTES} are allowed")
+    if len(blob) > MAX_BYTES:
+        raise BadSketch(f"{len(blob)} bytes; at most {MAX_BYTES} are allowed")
     if blob[0] != ANALYSER:
         raise BadSketch(f"made by analyser {blob[0]}; this program reads {ANALYSER}")
     count = int.from_bytes(blob[2:4], "big")
-    if count > MOST_STEMS:
-        raise BadSketch(f"{count} stems; at most {MOST_STEMS} are allowed")
+    if count > MAX_STEMS:
+        raise BadSketch(f"{count} stems; at most {MAX_STEMS} are allowed")
     return count
 
 
@@ -134,7 +135,7 @@ def sketch_with(blob: bytes, classes: Mapping[int, int]) -> Sketch:
     Raises:
         BadSketch: a length below what the classes imply.
     """
-    least = sum(map(LEAST_COUNT.__getitem__, classes.values()))
+    least = sum(map(MIN_COUNT.__getitem__, classes.values()))
     if longest_of_code(blob[1]) < least:
         raise BadSketch("shorter than its stems imply")
     if not classes and blob[1] != 0:
@@ -206,3 +207,6 @@ _LENGTHS = _length_values()
 def rice_bits(count: int) -> int:
     # The mean gap's binary logarithm, rounded down: within 0.1 bit of the best parameter.
     return 0 if count == 0 else ((1 << STEM_BITS) // count).bit_length() - 1
+
+
+add_aliases(globals())

@@ -8,11 +8,12 @@ from itertools import chain
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import ANALYSER, STEM_BITS
 from pkn_protocol.text.sketch import (
     CLASS_BITS,
     CLASS_OF_COUNT,
-    MOST_STEMS,
+    MAX_STEMS,
     length_code,
     make_sketch,
     rice_bits,
@@ -20,11 +21,11 @@ from pkn_protocol.text.sketch import (
 
 FEWEST_TOGETHER = 8
 """With fewer texts an operation on arrays costs more than making them one by one."""
-MOST_TOGETHER = 256 * 1024
+MAX_BATCH_STEMS = 256 * 1024
 """Stems that are sorted at once, repetitions included: some 20 MB of arrays."""
 _CLASSES = np.array(CLASS_OF_COUNT, dtype=np.int64)
 _WINDOW_BYTES = 8
-_MOST_BITS = 57
+_MAX_ENTRY_BITS = 57
 """An entry of this length lies within one window wherever in a byte it begins."""
 
 
@@ -34,7 +35,7 @@ def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
     part: list[Sequence[int]] = []
     size = 0
     for stems in texts:
-        if part and size + len(stems) > MOST_TOGETHER:
+        if part and size + len(stems) > MAX_BATCH_STEMS:
             made += _together(part)
             part, size = [], 0
         part.append(stems)
@@ -73,7 +74,7 @@ def _encoded(
     gaps[1:] = np.where(text[1:] == text[:-1], np.diff(stems) - 1, stems[1:])
     ones, width = gaps >> rice, rice + CLASS_BITS
     bits = ones + 1 + width
-    alone = (sizes > MOST_STEMS) | (np.bincount(text, bits > _MOST_BITS, minlength=len(sizes)) > 0)
+    alone = (sizes > MAX_STEMS) | (np.bincount(text, bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0)
     fits = ~alone[text]
     ones, bits = np.where(fits, ones, 0), np.where(fits, bits, 0)
     # The ones, a zero, the rest of the gap, the class.
@@ -94,3 +95,6 @@ def _encoded(
         None if is_alone else packed[end - size : end]
         for is_alone, size, end in zip(alone.tolist(), size_bytes.tolist(), ends.tolist(), strict=True)
     ]
+
+
+add_aliases(globals())

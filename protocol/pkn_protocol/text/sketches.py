@@ -13,13 +13,14 @@ from typing import TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import ANALYSER, STEM_BITS
 from pkn_protocol.text.sketch import (
     CLASS_BITS,
     CLASS_MASK,
     HEADER_BYTES,
-    LEAST_COUNT,
-    MOST_STEMS,
+    MAX_STEMS,
+    MIN_COUNT,
     BadSketch,
     Sketch,
     decode_sketch,
@@ -30,13 +31,13 @@ from pkn_protocol.text.sketch import (
 )
 from pkn_protocol.values import value_class
 
-MOST_TOGETHER = 64
+MAX_BATCH_SKETCHES = 64
 """Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
-_TOO_MANY_ONES = 2 * MOST_STEMS
+_TOO_MANY_ONES = 2 * MAX_STEMS
 """So many in one entry make its stem too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
-_LEAST_COUNT = np.array(LEAST_COUNT, np.int64)
+_MIN_COUNT = np.array(MIN_COUNT, np.int64)
 
 _Numbers: TypeAlias = NDArray[np.int64]
 
@@ -78,8 +79,8 @@ def decode_sketches(blobs: Sequence[bytes]) -> Sketches:
     """What `decode_sketch` returns or raises for each of them."""
     lengths: list[int | BadSketch] = [0] * len(blobs)
     parts = []
-    for begin in range(0, len(blobs), MOST_TOGETHER):
-        part = blobs[begin : begin + MOST_TOGETHER]
+    for begin in range(0, len(blobs), MAX_BATCH_SKETCHES):
+        part = blobs[begin : begin + MAX_BATCH_SKETCHES]
         entries, valid = _decode_together(part)
         parts.append(Entries(entries.owners + begin, entries.stems, entries.classes))
         for at, (blob, is_valid) in enumerate(zip(part, valid, strict=True), begin):
@@ -169,9 +170,12 @@ def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
 
     # The rule of `sketch_with` for the length.
     longest = [longest_of_code(blob[1]) if one else -1 for blob, one in zip(blobs, filled, strict=True)]
-    valid = np.bincount(owners, _LEAST_COUNT[classes], len(blobs)) <= longest
+    valid = np.bincount(owners, _MIN_COUNT[classes], len(blobs)) <= longest
     valid[owners[stems >= 1 << STEM_BITS]] = False
     kept = valid[owners]
     return Entries(
         owners[kept], stems[kept].astype(np.uint32), classes[kept].astype(np.uint8)
     ), valid.tolist()
+
+
+add_aliases(globals())

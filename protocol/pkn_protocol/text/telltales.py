@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
+from pkn_protocol.aliases import add_aliases
+
 # None of them is frequent in a neighbouring language.
 _WORDS = {
     "ca": "amb els però això aquest aquesta aquests dels també molt són hem més seva perquè fins quan pels",
@@ -22,15 +24,18 @@ _WORDS = {
 }
 _LANGUAGE_OF = {word: lang for lang, words in _WORDS.items() for word in words.split()}
 _SIGNS = ".,;:!?\"'()*_«»„“”،؟।"
-_LEAST_SHARE = 25
+_TELLTALE_SHARE_DIVISOR = 25
 """Of the words one in so many must tell the language."""
 
 
-def told_language(text: str, default: str) -> str | None:
+def guess_by_telltale_words(text: str, default: str) -> str | None:
     """Return the language of which a text has two such words. One is enough for the writer's own."""
     words = {word.strip(_SIGNS) for word in text.lower().split()}
     counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))
     for lang, count in counts.most_common():
-        if lang == default or (count > 1 and count * _LEAST_SHARE >= len(words)):
+        if lang == default or (count > 1 and count * _TELLTALE_SHARE_DIVISOR >= len(words)):
             return lang
     return None
+
+
+add_aliases(globals())

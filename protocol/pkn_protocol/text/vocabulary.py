@@ -6,14 +6,15 @@ import re
 from itertools import filterfalse
 from unicodedata import normalize
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.text.analysis import UNSPACED
 from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.normal import without_accents
 
-LEAST_CHARS = 3
-MOST_CHARS = 40
-_ASCII_WORD = re.compile(f"[a-z][a-z0-9]{{{LEAST_CHARS - 1},{MOST_CHARS - 1}}}")
-_WORD = re.compile(rf"[^\W\d_][^\W_]{{{LEAST_CHARS - 1},{MOST_CHARS - 1}}}")
+MIN_WORD_CHARS = 3
+MAX_WORD_CHARS = 40
+_ASCII_WORD = re.compile(f"[a-z][a-z0-9]{{{MIN_WORD_CHARS - 1},{MAX_WORD_CHARS - 1}}}")
+_WORD = re.compile(rf"[^\W\d_][^\W_]{{{MIN_WORD_CHARS - 1},{MAX_WORD_CHARS - 1}}}")
 _CYRILLIC = re.compile("[\u0400-\u052f]")
 
 
@@ -31,3 +32,6 @@ def listed_form(word: str) -> str:
     folded = without_points(normalize("NFKC", word.casefold()))
     # Where the accent makes another letter (\u0439) it stays.
     return folded.replace("\u0451", "\u0435") if _CYRILLIC.search(folded) else without_accents(folded)
+
+
+add_aliases(globals())

@@ -15,9 +15,9 @@ from pkn_protocol.caches import WordDict
 from pkn_protocol.text.analysis import Analyser, Word, normal_words, stem_hash
 from pkn_protocol.text.forms import (
     ALIASES,
+    AMBIGUOUS_WORDS,
     CASED_NAMES,
     STOP_NAMES,
-    TOLD_APART,
     Piece,
     PieceKind,
     cased_names,
@@ -44,7 +44,7 @@ _ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*
 """A token of one ASCII word without a sign of a name, as most are: nothing is added to it."""
 _ASCII_WORD = re.compile("[0-9a-z]+")
 _CASED = CASED_NAMES | STOP_NAMES
-_WITH_FORMS = TOLD_APART | ALIASES.keys()
+_WITH_FORMS = AMBIGUOUS_WORDS | ALIASES.keys()
 
 BothStems: TypeAlias = tuple[list[int], list[int]]
 _Stems: TypeAlias = tuple[int, ...]
@@ -62,7 +62,7 @@ def whole_stems(text: str, lang: str) -> list[int]:
     """The hashes of the stems of a whole text, for the local index. `lang` is a tag of RFC 5646.
 
     These are the stems of analysis 1 and further ones, so their number is not the text's length. Words of
-    `TOLD_APART` are the exception: they have the stem of the very thing that they name, and no other.
+    `AMBIGUOUS_WORDS` are the exception: they have the stem of the very thing that they name, and no other.
     """
     return both_stems(text, lang)[1]
 
@@ -170,7 +170,7 @@ class _Reader:
         stem = self._analyser.stem_of(piece.word)
         if stem is None:
             return ()
-        if piece.word in TOLD_APART:
+        if piece.word in AMBIGUOUS_WORDS:
             return (stem_hash(exact_name(piece.word)),)
         if piece.word in ALIASES:
             return stem, stem_hash(ALIASES[piece.word])
@@ -214,6 +214,6 @@ _NAMES_OF: dict[int, _Stems] = {
     stem_hash(word): tuple(
         stem_hash(name) for name in (exact_name(word), f"{word}#", f"{word}++", f".{word}")
     )
-    for word in TOLD_APART
+    for word in AMBIGUOUS_WORDS
 }
 """The stem that analysis 1 has for several names, with those of the names."""

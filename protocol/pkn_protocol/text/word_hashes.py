@@ -16,7 +16,7 @@ from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.normal import normal_form, without_accents
 
 HASH_BYTES = 2
-_MOST_CHARS = 10_000
+_MAX_FOLDED_CHARS = 10_000
 """Bound of the table of folded characters. Chinese texts use some 4,000."""
 _FOLDED_ASCII = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256)).lower()
 
@@ -40,7 +40,7 @@ class _FoldedChars(dict[int, str]):
     """Table for `str.translate` that removes all differences which a phrase ignores, and some more."""
 
     def __missing__(self, code: int) -> str:
-        if len(self) >= _MOST_CHARS:
+        if len(self) >= _MAX_FOLDED_CHARS:
             self.clear()
         parts = normalize("NFKD", without_accents(without_points(normal_form(chr(code)))))
         self[code] = folded = "".join(map(_fold, parts))

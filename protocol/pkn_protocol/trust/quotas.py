@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.graph import Vouches, shares
 from pkn_protocol.values import value_class
@@ -26,7 +27,7 @@ CAPS_A_QUOTA = 8
 """Six kinds have a cap, and two of them a reserve of the same size."""
 SMALL_CAP_BYTES = 256 * 1024
 """Enough for an ordinary person's records of one kind."""
-LEAST_CAP_BYTES = 4096
+MIN_CAP_BYTES = 4096
 """Enough for a name and a few devices."""
 
 
@@ -128,9 +129,7 @@ def close_cap(share: int, *, max_disk: int) -> int:
 def distant_cap(share: int, people: int, *, max_disk: int) -> int:
     """The cap on each kind for anybody else, when records of so many people are kept."""
     most = max_disk // CAP_SHARE
-    return max(
-        LEAST_CAP_BYTES, min(SMALL_CAP_BYTES, most // max(1, people)), min(share // CAPS_A_QUOTA, most)
-    )
+    return max(MIN_CAP_BYTES, min(SMALL_CAP_BYTES, most // max(1, people)), min(share // CAPS_A_QUOTA, most))
 
 
 def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | None:
@@ -144,3 +143,6 @@ def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | N
             return (last.time, last.id) if last is not None else (entry.time + 1, entry.id)
         last = entry
     return None
+
+
+add_aliases(globals())

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Vouch
 
@@ -36,4 +36,4 @@ def standing_vouches(records: Iterable[Record], *, now: int) -> dict[AuthorId, f
 
 def _speaks(record: Record, now: int) -> bool:
     expired = record.expires is not None and record.expires <= now
-    return record.understood and not expired and record.time <= now + MOST_AHEAD_MS
+    return record.understood and not expired and record.time <= now + MAX_AHEAD_MS

@@ -20,7 +20,7 @@ from tests.support.shells import read_until
 
 DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
-MOST_SECONDS = 140
+MAX_SECONDS = 140
 STEPS = {
     "Three people start their daemons": ("You are Ada", "You are Bruno", "You are Chiara"),
     "Each imports a garden of twenty notes": (
@@ -68,11 +68,11 @@ def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     environment = {**os.environ, "TMPDIR": str(folder)}
     with subprocess.Popen(command, env=environment, stdout=PIPE, stderr=PIPE, text=True) as demo:
         try:
-            printed = demo.communicate(timeout=MOST_SECONDS)
+            printed = demo.communicate(timeout=MAX_SECONDS)
         except subprocess.TimeoutExpired:
             # Killed, it would leave its daemons running.
             demo.send_signal(signal.SIGINT)
-            demo.communicate(timeout=MOST_SECONDS)
+            demo.communicate(timeout=MAX_SECONDS)
             raise
     return subprocess.CompletedProcess(command, demo.returncode, *printed)
 
@@ -95,7 +95,7 @@ def short_demo(temporary: Path, *words: str, **streams):
     with subprocess.Popen(command, env=environment | {"BROWSER": "true"}, text=True, **streams) as demo:
         try:
             yield demo
-            demo.wait(MOST_SECONDS)
+            demo.wait(MAX_SECONDS)
         finally:
             demo.terminate()
     assert_nothing_is_left(temporary)
@@ -103,7 +103,7 @@ def short_demo(temporary: Path, *words: str, **streams):
 
 def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Path) -> None:
     with short_demo(tmp_path, stdout=PIPE) as demo:
-        shown = demo.communicate(timeout=MOST_SECONDS)[0]
+        shown = demo.communicate(timeout=MAX_SECONDS)[0]
     assert demo.returncode == 0 and len(shown.splitlines()) <= 20, "a terminal adds four lines"
     _, peers, published, received, far = shown.split(" $ pkn ")
     assert peers.count("trusted  online") == 2

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 __all__ = ["wheel"]
 
-MOST_COMMANDS = 5
+MAX_COMMANDS = 5
 
 
 class Newcomer:
@@ -106,4 +106,4 @@ def test_from_installation_to_a_hit_from_another_machine_in_five_commands_each(
     assert "The rule of twelfths" in shown
     assert "Vera" in shown and "stranger" in shown
     for one in newcomers:
-        assert len(one.typed) <= MOST_COMMANDS, one.typed
+        assert len(one.typed) <= MAX_COMMANDS, one.typed

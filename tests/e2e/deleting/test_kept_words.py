@@ -94,7 +94,7 @@ async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
         lambda db: [held.record for one in named if (held := get(db, parse_cid(one)))]
     )
     fields = drop_fields(records, parse_cid(about), state.owner)
-    drafts = [UnsignedRecord("drop", state.audience, item, *one, premises=()) for one in fields]
+    drafts = [UnsignedRecord("drop", state.audience, item, *one, preconditions=()) for one in fields]
     await publisher.commit(drafts)
     await settle()
 

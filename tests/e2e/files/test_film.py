@@ -23,7 +23,7 @@ __all__ = ["chromium"]
 pytestmark = [pytest.mark.slow, pytest.mark.needs("ffmpeg")]
 
 CLIP_SECONDS = 1
-MOST_GROWTH = 64 * MB
+MAX_GROWTH = 64 * MB
 WAIT_MS = 60_000
 SHOWN = "() => document.querySelector('video').readyState >= 3"
 STATE = """() => {
@@ -95,7 +95,7 @@ def film_is_watched(chromium: Browser, folder: Path, megabytes: int) -> float:
     with running(ann, ben, cat):
         trust_each_other(ann, ben, cat)
         ben.connect(ann)
-        with growth_below(MOST_GROWTH, ann):
+        with growth_below(MAX_GROWTH, ann):
             item = ann.pkn("publish", str(film), "--to", "trusted")["id"]
         assert on_disk(ann) < 2 * MB, "the film lies on the disk once"
         wait_for("the item", lambda: bool(ben.pkn("list")["items"]))
@@ -104,7 +104,7 @@ def film_is_watched(chromium: Browser, folder: Path, megabytes: int) -> float:
         for other in (ann, ben):
             cat.connect(other)
         wait_for("the item", lambda: bool(cat.pkn("list")["items"]))
-        with closing(Visit(chromium, cat)) as visit, growth_below(MOST_GROWTH, ann, ben, cat):
+        with closing(Visit(chromium, cat)) as visit, growth_below(MAX_GROWTH, ann, ben, cat):
             page = visit.page
             page.goto(f"{page.url.rstrip('/')}/items/{item}")
             page.wait_for_function(SHOWN, timeout=WAIT_MS)

@@ -86,7 +86,7 @@ async def test_a_peer_without_the_texts_is_left_alone_and_a_holder_is_asked_at_o
 async def test_texts_come_from_a_peer_that_gets_them_much_later(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher.MOST_RETRY_S", 60)
+    monkeypatch.setattr("pknd.network.contents.fetcher.MAX_RETRY_S", 60)
     ann, friend = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     async with ann.running(), friend.running():
         await befriend(ann, friend)

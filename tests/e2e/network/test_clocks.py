@@ -48,7 +48,7 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         assert (here.network.clocks.off_ms() or 0) * off > 0 > (there.network.clocks.off_ms() or 0) * off
         for daemon, other in ((here, right), (there, wrong)):
             assert list(daemon.network.channel.connections) == [other.env.keys.device]
-            assert daemon.network.conduct.refusal(other.env.keys.device) is None
+            assert daemon.network.ban_list.refusal(other.env.keys.device) is None
         # The clock is set right: what was written before is not hidden, and there is nothing left to tell.
         wrong.offset = 0
         assert here.network.clocks.off_ms() is None

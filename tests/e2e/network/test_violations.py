@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.daemon import Daemon
-from pknd.network.peers.conduct import FIRST_REFUSAL_MS
+from pknd.network.peers.ban_list import FIRST_REFUSAL_MS
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.settling import settle

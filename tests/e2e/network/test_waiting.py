@@ -11,7 +11,7 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
-from pknd.network.peers.lookout import WAITING_SECONDS
+from pknd.network.peers.discovery_timer import WAITING_SECONDS
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
 from tests.support import inside_node
 from tests.support.harness import running
@@ -56,7 +56,7 @@ def test_only_a_look_at_the_peer_list_hurries_the_search(tmp_path: Path, command
     with running(node := InsideNode("Anna", tmp_path)):
         inside_node.settle(seconds=WAITING_SECONDS + 1)
         assert node.run(command).stdout or hurries
-        assert node.inside.daemon.network._lookout.is_waiting == hurries
+        assert node.inside.daemon.network._discovery_timer.is_waiting == hurries
 
 
 async def test_the_browser_says_why_a_teams_link_leads_nowhere(tmp_path, browser, anna):

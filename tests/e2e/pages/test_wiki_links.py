@@ -19,7 +19,7 @@ from pkn_protocol.control.references import item_link
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
-from pknd.library.links.embeds import MOST_EMBEDS
+from pknd.library.links.embeds import MAX_EMBEDS
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet, readable
 from tests.support.page import Browser
@@ -227,4 +227,4 @@ async def test_embedded_notes(anna: Inside, browser: Browser, tmp_path: Path) ->
         assert words == ["second", "third", "fourth", "fifth", "seventh", "ninth"]
         assert "embed each other" in shown and "no heading or block" in shown
     many = await write(anna, "Many", "![[Whole]] " * 200, "private")
-    assert (await prose(browser, many.item)).count('class="embed"') == MOST_EMBEDS
+    assert (await prose(browser, many.item)).count('class="embed"') == MAX_EMBEDS

@@ -81,11 +81,13 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
         assert titles(anna) == set()
 
 
-@pytest.mark.parametrize("most_refused", [64, pytest.param(agreement.MOST_REFUSED, marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "most_refused", [64, pytest.param(agreement.MAX_REFUSED_RECORDS, marks=pytest.mark.long)]
+)
 async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_trusted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, most_refused: int
 ) -> None:
-    monkeypatch.setattr(agreement, "MOST_REFUSED", most_refused)
+    monkeypatch.setattr(agreement, "MAX_REFUSED_RECORDS", most_refused)
     anna, bruno, many = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), most_refused + 1500
     async with anna.running() as a, bruno.running():
         keys, now = bruno.env.keys, bruno.now()

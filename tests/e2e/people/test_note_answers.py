@@ -12,7 +12,7 @@ from pkn_protocol.control.items import EDIT, PUBLISH, EditRequest, PublishReques
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES
+from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.remarks.service import Enclosed
 from tests.support.chromium import Visit
@@ -213,7 +213,7 @@ def test_a_go_between_copies_only_what_the_writer_sealed_for_her(three):
     question, referral = pass_on(three)
     diary, item = parse_cid(carla.publish("# Diary\n\nZanzibar.", "--to", "private")), parse_cid(referral)
     forged = UnsignedRecord(
-        "comment", carla.id, item, body=Comment(item, "Look.", onward=True, encloses=diary), premises=()
+        "comment", carla.id, item, body=Comment(item, "Look.", onward=True, encloses=diary), preconditions=()
     )
     Background.current().run(bea.inside.daemon.library.publisher.commit([forged]))
     do(bea, "answer", referral, "Descale it.", "--onward")
@@ -576,12 +576,12 @@ def test_an_enclosure_has_limits(three, tmp_path):
     question, referral = pass_on(three)
     bea.publish("# Saga\n\n" + "And then it leaked.\n" * 30_000, "--to", "private")
     assert "send one section" in bea.run("answer", referral, "--with", "Saga", "--yes").stderr
-    files = {f"{number}.jpg": photo("JPEG") for number in range(MOST_PICTURES + 1)}
+    files = {f"{number}.jpg": photo("JPEG") for number in range(MAX_PICTURES + 1)}
     import_note(bea, tmp_path / "more", "# Album\n\n" + " ".join(f"![]({name})" for name in files), files)
     assert "at most 63 pictures" in bea.run("answer", referral, "--with", "Album", "--yes").stderr
     settle()
     text = anna.pkn("show", said(anna, question, "A note")["enclosure"])["text"]
-    assert text.count("![](pkn:") == MOST_PICTURES and text.count("(link left out)") == 1
+    assert text.count("![](pkn:") == MAX_PICTURES and text.count("(link left out)") == 1
 
 
 @pytest.mark.slow

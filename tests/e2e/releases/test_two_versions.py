@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.channel.handshake import GREATEST_VERSION, LEAST_VERSION
+from pkn_protocol.channel.handshake import GREATEST_VERSION, MIN_VERSION
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import did_key
@@ -83,7 +83,7 @@ async def test_a_program_that_speaks_a_further_version_shares_everything_with_th
     tmp_path: Path,
 ) -> None:
     old, new = Inside("Old", tmp_path), Inside("New", tmp_path)
-    async with old.running() as a, speaking(new, (LEAST_VERSION, GREATEST_VERSION + 1)) as b:
+    async with old.running() as a, speaking(new, (MIN_VERSION, GREATEST_VERSION + 1)) as b:
         await a.social.people.trust(did_key(b.social.people.view.me), petname="New")
         await b.social.people.trust(did_key(a.social.people.view.me), petname="Old")
         await a.library.items.publish(PublishRequest(text="# From the older\n\nmolluscs", audience="public"))
@@ -120,7 +120,7 @@ async def test_what_a_newer_program_adds_to_a_record_is_kept_and_passed_on_by_th
     tmp_path: Path,
 ) -> None:
     old, new = Inside("Old", tmp_path), Inside("New", tmp_path)
-    async with old.running() as a, speaking(new, (LEAST_VERSION, GREATEST_VERSION + 1)) as b:
+    async with old.running() as a, speaking(new, (MIN_VERSION, GREATEST_VERSION + 1)) as b:
         await a.social.people.trust(did_key(b.social.people.view.me), petname="New")
         keys = new.env.keys
         record = sign_record(

@@ -13,7 +13,7 @@ from playwright.sync_api import expect
 from pkn_protocol.control.meaning import OFFER_MODEL, ModelOfferRequest
 from pkn_protocol.control.news import FOLLOW_NEWS, NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
-from pknd.finding.search.peers.waiting import Round
+from pknd.finding.search.peers.waiting import QueryFanOut
 from pknd.formats.embedding.embedder import Embedder
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.store import Store
@@ -136,7 +136,7 @@ def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch
     expect(page.locator("#ordering")).to_be_visible()
     expect(results).to_contain_text(BY_WORDS)
     results.first.hover()
-    monkeypatch.setattr(Round, "ask", lambda *_: pytest.fail("the peers were asked again"))
+    monkeypatch.setattr(QueryFanOut, "ask", lambda *_: pytest.fail("the peers were asked again"))
     held.pop().continue_()
     expect(page.get_by_role("link", name="Show the new order")).to_be_visible()
     expect(results).to_contain_text(BY_WORDS)

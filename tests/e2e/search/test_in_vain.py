@@ -103,7 +103,7 @@ async def test_a_text_of_another_size_than_its_author_signed_counts_for_less_at_
 async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher.MOST_HAVE", 2)
+    monkeypatch.setattr("pknd.network.contents.fetcher.MAX_IDS_PER_REQUEST", 2)
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     honest = liar.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=liar.text(TEXT))
     newer = []

@@ -121,7 +121,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert not hit.by_meaning
         assert "Similar meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
-        experts = await anna.daemon.finding.discovering.who(WhoRequest(DAYS_OFF))
+        experts = await anna.daemon.finding.expert_search.who(WhoRequest(DAYS_OFF))
         assert [one.author_name for one in experts.people] == ["Bruno"]
 
         for binding in ("-weeks", '-"paid leave"', '"days off"', "tag:food", "kind:file"):
@@ -135,7 +135,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
         assert await embedded(anna) == 3
         assert await found(anna, "making bread") == []
-        related = await anna.daemon.finding.discovering.related(bread, limit=5)
+        related = await anna.daemon.finding.expert_search.related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
 
         workers()[0].kill()

@@ -111,7 +111,7 @@ async def test_one_table_of_queries_holds_for_all_four_uses(chain):
     for words, expected in TABLE.items():
         assert await titles(dora, words, scope=Scope.LOCAL) == expected, words
         assert await titles(carla, words) == await titles(anna, words) == expected, words
-        [expert] = (await bea.daemon.finding.discovering.who(WhoRequest(words))).people
+        [expert] = (await bea.daemon.finding.expert_search.who(WhoRequest(words))).people
         assert {item.title for item in expert.items} == expected, words
     assert await titles(anna, "paper author:Dora") == {"Printer", "Supplies"}
     assert "three letters" in (await search(anna, "paper -lo*")).hint

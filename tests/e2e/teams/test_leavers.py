@@ -95,7 +95,7 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         item = held.record.id
         await write_record(bruno.daemon, "note", Item("Spoilt"), audience=circle, item=item, replaces=(item,))
         [(named, fields)] = drop_fields([held.record], item, held.record.author)
-        await publisher.commit([UnsignedRecord("drop", circle, item, named, fields, premises=())])
+        await publisher.commit([UnsignedRecord("drop", circle, item, named, fields, preconditions=())])
         await settle()
         assert rows(anna, "SELECT id FROM record WHERE kind = 'note' AND NOT shown")
         await circles(anna).remove("aero", CircleRequest((key(bruno),)))
@@ -121,7 +121,7 @@ async def test_a_removed_admin_cannot_raise_their_own_floor(tmp_path: Path) -> N
         await office.stop(anna)
         publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
         [fields] = departure_fields(bruno.env.keys.author, [], floor=2 * bruno.now())
-        await publisher.commit([UnsignedRecord("departure", circle, extra=fields, premises=())])
+        await publisher.commit([UnsignedRecord("departure", circle, extra=fields, preconditions=())])
         await settle()
         await office.stop(bruno, chiara)
         await office.start(anna)

@@ -20,14 +20,14 @@ from tests.support.harness import wait_for
 CHILD = """
 import os, threading
 from pkn_protocol.caches import forget_words
-from pknd.base.worker import MOST_REPLY_BYTES, Pipes
+from pknd.base.worker import MAX_REPLY_BYTES, Pipes
 
 def answer(request):
     print("noise", flush=True)
     match request:
         case b"die": os._exit(1)
         case b"hang": pipes.send(b"?", b""); threading.Event().wait()
-        case b"flood": return bytes(MOST_REPLY_BYTES + 1)
+        case b"flood": return bytes(MAX_REPLY_BYTES + 1)
         case b"chat": pipes.send(b"?", b"")
     return request.upper()
 

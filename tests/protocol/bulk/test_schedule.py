@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Loss, Rules, Schedule
-from pkn_protocol.channel.messages import MOST_HAVE
+from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.payload import BLOCK_BYTES
 
@@ -93,7 +93,7 @@ def play(
             match effect:
                 case AskHolder():
                     asked += 1
-                    assert 0 < len(effect.cids) <= MOST_HAVE
+                    assert 0 < len(effect.cids) <= MAX_IDS_PER_REQUEST
                     number += 1
                     heapq.heappush(answers, (now + 0.01, number, effect.source, effect.cids))
                 case FetchFrom():

@@ -30,7 +30,7 @@ from pkn_protocol.gossip.effects import (
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.plumtree import Broadcast
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, dag_cbor_cid, short_id
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 
 LATENCY_MS = 40
 STORING_MS = 2
@@ -81,7 +81,7 @@ class Node:
 
     def publish(self, *records: Fresh) -> None:
         self._hold(records)
-        self.do(self.machine.stored(records, None, How.PUBLISHED, self.network.now))
+        self.do(self.machine.stored(records, None, ArrivalMode.PUBLISHED, self.network.now))
 
     def do(self, effects: Iterable[Effect]) -> None:
         for effect in effects:
@@ -115,7 +115,7 @@ class Node:
             self.receptions[record.id] += 1
         now = self.network.now
         self.do(self.machine.push_received(source.device, by, [r.id for r in records], hops, now))
-        self.network.after(STORING_MS, partial(self._store, records, source, How.PUSHED))
+        self.network.after(STORING_MS, partial(self._store, records, source, ArrivalMode.PUSHED))
 
     def receive_announce(self, source: Node, lists: tuple[Names, ...]) -> None:
         held = {short_id(cid) for cid in self.held}
@@ -141,9 +141,9 @@ class Node:
             )
             for record in lacking:
                 one.receptions[record.id] += 1
-            one._store(lacking, from_whom, How.FETCHED)
+            one._store(lacking, from_whom, ArrivalMode.FETCHED)
 
-    def _store(self, records: Iterable[Fresh], source: Node, how: How) -> None:
+    def _store(self, records: Iterable[Fresh], source: Node, how: ArrivalMode) -> None:
         if not self.alive:
             return
         new = [r for r in records if r.id not in self.held and self.wants(r.author)]

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_protocol.channel.messages import MOST_ANNOUNCED, MOST_FETCHED, MOST_RECORD_BYTES, Tree
+from pkn_protocol.channel.messages import MAX_ANNOUNCED_IDS, MAX_FETCHED_RECORDS, MAX_RECORD_BYTES, Tree
 from pkn_protocol.gossip.effects import (
     Charge,
     CompareDue,
@@ -24,7 +24,7 @@ from pkn_protocol.gossip.effects import (
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.plumtree import Broadcast
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId, short_id
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from tests.protocol.gossip.network import COMPARE_EVERY_MS, Network, author, device, fresh
 from tests.support.sizes import examples, sizes
 
@@ -204,14 +204,14 @@ def test_after_a_third_has_died_the_tree_closes_again(nodes: int) -> None:
 
 def test_the_first_hop_waits_for_nothing() -> None:
     node = machine(X, Y)
-    pushes = of_type(node.stored([fresh(1, ANN)], None, How.PUBLISHED, 5), SendPush)
+    pushes = of_type(node.stored([fresh(1, ANN)], None, ArrivalMode.PUBLISHED, 5), SendPush)
     assert {push.device for push in pushes if isinstance(push, SendPush)} == {X, Y}
 
 
 def test_with_many_neighbours_few_get_it_whole_and_the_others_its_name_at_once() -> None:
     many = [device(number) for number in range(1, 21)]
     node = machine(*many)
-    effects = node.stored([fresh(1, ANN)], None, How.PUBLISHED, 5)
+    effects = node.stored([fresh(1, ANN)], None, ArrivalMode.PUBLISHED, 5)
     assert len(of_type(effects, SendPush)) == 5
     assert node.next_wake == 5
     told = of_type(node.timer(5), SendAnnounce)
@@ -221,16 +221,18 @@ def test_with_many_neighbours_few_get_it_whole_and_the_others_its_name_at_once()
 def test_many_records_fill_messages_and_no_more_than_that() -> None:
     node = machine(X)
     records = [fresh(number, ANN, size=2000) for number in range(1000)]
-    pushes = [p for p in node.stored(records, None, How.PUBLISHED, 0) if isinstance(p, SendPush)]
+    pushes = [p for p in node.stored(records, None, ArrivalMode.PUBLISHED, 0) if isinstance(p, SendPush)]
     assert [cid for push in pushes for cid in push.ids] == [record.id for record in records]
-    assert all(len(push.ids) <= MOST_FETCHED and len(push.ids) * 2000 <= MOST_RECORD_BYTES for push in pushes)
-    assert len(pushes) == -(-1000 // (MOST_RECORD_BYTES // 2000))
+    assert all(
+        len(push.ids) <= MAX_FETCHED_RECORDS and len(push.ids) * 2000 <= MAX_RECORD_BYTES for push in pushes
+    )
+    assert len(pushes) == -(-1000 // (MAX_RECORD_BYTES // 2000))
 
 
 def test_what_came_by_a_comparison_is_told_but_not_pushed() -> None:
     node = machine(X, Y)
-    node.stored([fresh(1, ANN)], None, How.PUBLISHED, 0)
-    effects = node.stored([fresh(2, ANN)], X, How.FETCHED, 10)
+    node.stored([fresh(1, ANN)], None, ArrivalMode.PUBLISHED, 0)
+    effects = node.stored([fresh(2, ANN)], X, ArrivalMode.FETCHED, 10)
     assert not of_type(effects, SendPush)
     [told] = of_type(node.timer(1000), SendAnnounce)
     assert told == SendAnnounce(Y, (Names(ANN, (short_id(fresh(2, ANN).id),), 0),))
@@ -242,7 +244,7 @@ def test_who_does_not_want_an_author_hears_nothing_of_its_records() -> None:
     node = Broadcast(interests, chance=lambda: 0.5)
     node.neighbour_up(X, 0)
     node.neighbour_up(Y, 0)
-    effects = (*node.stored([fresh(1, ANN)], None, How.PUBLISHED, 0), *node.timer(1000))
+    effects = (*node.stored([fresh(1, ANN)], None, ArrivalMode.PUBLISHED, 0), *node.timer(1000))
     assert {getattr(effect, "device", X) for effect in effects} == {X}
 
 
@@ -250,7 +252,7 @@ def test_a_second_copy_of_a_record_is_answered_with_a_prune_once() -> None:
     node = machine(X, Y)
     record = fresh(1, ANN)
     node.push_received(X, ANN, [record.id], 1, 0)
-    node.stored([record], X, How.PUSHED, 1)
+    node.stored([record], X, ArrivalMode.PUSHED, 1)
     assert node.push_received(Y, ANN, [record.id], 1, 2)[0] == SendPrune(Y, ANN, Tree.AUTHOR)
     assert not of_type(node.push_received(Y, ANN, [record.id], 1, 3), SendPrune)
 
@@ -266,7 +268,7 @@ def test_a_second_way_to_an_author_whom_all_want_leaves_the_tree_of_all(wide: bo
         interests.unwanted = {(Z, ANN)}
     record = fresh(1, ANN)
     node.push_received(X, ANN, [record.id], 1, 0)
-    node.stored([record], X, How.PUSHED, 1)
+    node.stored([record], X, ArrivalMode.PUSHED, 1)
     expected = Tree.EVERYBODY if wide else Tree.AUTHOR
     assert node.push_received(Y, ANN, [record.id], 1, 2)[0] == SendPrune(Y, ANN, expected)
 
@@ -283,7 +285,7 @@ def test_a_shorter_way_takes_the_place_of_a_longer_one_in_its_author_s_tree() ->
     for number, now in ((1, 0), (2, 5000)):
         record = fresh(number, ANN)
         node.push_received(X, ANN, [record.id], 6, now)
-        node.stored([record], X, How.PUSHED, now)
+        node.stored([record], X, ArrivalMode.PUSHED, now)
     effects = node.announce_received(Y, ANN, [short_id(fresh(2, ANN).id)], 3, 5001)
     assert SendPrune(X, ANN, Tree.AUTHOR) in effects
     assert SendGraft(Y, ANN, (), Tree.AUTHOR) in effects
@@ -298,10 +300,10 @@ def test_who_announced_a_record_before_it_came_is_not_given_it() -> None:
     for neighbour in (X, Y):
         node.graft_received(neighbour, ANN, [], Tree.EVERYBODY, 0)
     node.push_received(X, ANN, [first.id], 1, 0)
-    node.stored([first], X, How.PUSHED, 0)
+    node.stored([first], X, ArrivalMode.PUSHED, 0)
     node.announce_received(Y, ANN, [short_id(second.id)], 2, 10)
     node.push_received(X, ANN, [second.id], 1, 11)
-    assert not of_type(node.stored([second], X, How.PUSHED, 12), SendPush)
+    assert not of_type(node.stored([second], X, ArrivalMode.PUSHED, 12), SendPush)
 
 
 def test_an_older_program_gets_everything_whole_and_no_other_messages() -> None:
@@ -310,7 +312,7 @@ def test_an_older_program_gets_everything_whole_and_no_other_messages() -> None:
     node.neighbour_up(Y, 0)
     record = fresh(1, ANN)
     node.push_received(Y, ANN, [record.id], 1, 0)
-    effects = node.stored([record], Y, How.PUSHED, 0)
+    effects = node.stored([record], Y, ArrivalMode.PUSHED, 0)
     assert of_type(effects, SendPush) == [SendPush(X, ANN, (record.id,), 2)]
     assert not of_type(node.push_received(X, ANN, [record.id], 1, 1), SendPrune)
 
@@ -345,7 +347,7 @@ def test_a_flood_of_announcements_is_bounded_charged_and_then_not_heeded() -> No
     node = machine(X, Y, limits=limits)
     charged = 0
     for now in range(0, 60_000, 500):
-        shorts = [ShortId(b"%08d" % (now * 10 + n)) for n in range(MOST_ANNOUNCED)]
+        shorts = [ShortId(b"%08d" % (now * 10 + n)) for n in range(MAX_ANNOUNCED_IDS)]
         effects = [*node.announce_received(X, ANN, shorts, 1, now), *node.timer(now)]
         charged += sum(effect.amount for effect in effects if isinstance(effect, Charge))
         assert node.counts.missing <= limits.missing_each
@@ -361,16 +363,16 @@ def test_asking_again_and_again_brings_a_record_twice_and_is_charged() -> None:
     for neighbour in many:
         node.neighbour_up(neighbour, 0)
     record = fresh(1, ANN)
-    node.stored([record], None, How.PUBLISHED, 0)
+    node.stored([record], None, ArrivalMode.PUBLISHED, 0)
     told = [e for e in node.timer(0) if isinstance(e, SendAnnounce)]
     by = told[0].device
     given = charged = 0
     for now in range(100):
-        effects = node.graft_received(by, ANN, [short_id(record.id)] * MOST_FETCHED, Tree.AUTHOR, now)
+        effects = node.graft_received(by, ANN, [short_id(record.id)] * MAX_FETCHED_RECORDS, Tree.AUTHOR, now)
         given += sum(len(e.ids) for e in effects if isinstance(e, SendPush))
         charged += sum(e.amount for e in effects if isinstance(e, Charge))
     assert given == 2
-    assert charged == 100 * MOST_FETCHED - 2
+    assert charged == 100 * MAX_FETCHED_RECORDS - 2
 
 
 def test_nobody_is_given_what_it_was_not_told_of() -> None:
@@ -380,7 +382,7 @@ def test_nobody_is_given_what_it_was_not_told_of() -> None:
     node.neighbour_up(X, 0)
     node.neighbour_up(Y, 0)
     record = fresh(1, ANN)
-    node.stored([record], None, How.PUBLISHED, 0)
+    node.stored([record], None, ArrivalMode.PUBLISHED, 0)
     node.timer(100)
     effects = node.graft_received(Y, ANN, [short_id(record.id)], Tree.AUTHOR, 200)
     assert not of_type(effects, SendPush)
@@ -390,7 +392,7 @@ def test_more_ids_than_can_be_told_are_left_to_a_comparison() -> None:
     limits = BroadcastLimits()
     node = machine(X, Y, limits=limits)
     records = [fresh(number, ANN) for number in range(limits.queued_each + 1)]
-    effects = node.stored(records, X, How.FETCHED, 0)
+    effects = node.stored(records, X, ArrivalMode.FETCHED, 0)
     assert of_type(effects, CompareDue) == [CompareDue(Y)]
     assert node.counts.queued <= limits.queued_each
 
@@ -399,9 +401,9 @@ def test_the_history_is_bounded_by_count_and_by_time() -> None:
     limits = BroadcastLimits(history=100, history_for=1000)
     node = machine(X, limits=limits)
     for number in range(500):
-        node.stored([fresh(number, ANN)], None, How.PUBLISHED, 0)
+        node.stored([fresh(number, ANN)], None, ArrivalMode.PUBLISHED, 0)
     assert node.counts.remembered == 100
-    node.stored([fresh(1000, ANN)], None, How.PUBLISHED, 5000)
+    node.stored([fresh(1000, ANN)], None, ArrivalMode.PUBLISHED, 5000)
     assert node.counts.remembered == 1
 
 
@@ -453,15 +455,15 @@ def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
                 effects = node.neighbour_down(who, now)
                 up.discard(who)
             case "published":
-                effects = node.stored(records, None, How.PUBLISHED, now)
+                effects = node.stored(records, None, ArrivalMode.PUBLISHED, now)
             case "pushed":
                 effects = node.push_received(who, by, [record.id for record in records], 1, now)
             case "stored":
-                effects = node.stored(records, who, How.PUSHED, now)
+                effects = node.stored(records, who, ArrivalMode.PUSHED, now)
             case "settled":
                 effects = node.settled(by, [record.id for record in records], who, now)
             case "fetched":
-                effects = node.stored(records, who, How.FETCHED, now)
+                effects = node.stored(records, who, ArrivalMode.FETCHED, now)
             case "announce":
                 effects = node.announce_received(who, by, shorts, 1, now)
             case "graft":

@@ -12,7 +12,7 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.records.ids import ShortId
 from pkn_protocol.sync.facts import ConnectionId, RecordFacts
-from pkn_protocol.sync.spreading import How, Spread
+from pkn_protocol.sync.spreading import ArrivalMode, Spread
 from tests.protocol.sync.world import Node, World, pair_of, same
 
 MINUTE = 60_000
@@ -24,7 +24,7 @@ class Swallowing(TreeSpreading):
     silent = False
 
     def fresh(
-        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
+        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
         return () if self.silent else super().fresh(records, source, how, now)
 

@@ -8,13 +8,13 @@ from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.plumtree import Broadcast
 from pkn_protocol.gossip.trees import LATE_MS
 from pkn_protocol.records.ids import AuthorId, DeviceId, short_id
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from tests.protocol.gossip.network import author, device, fresh
 
 ANN = author(1)
 IN_TREE, ALSO_IN_TREE, BESIDE = device(1), device(2), device(3)
 HOPS = 3
-MOST_PATIENCE = 2 * BroadcastLimits().most_patience
+MAX_PATIENCE = 2 * BroadcastLimits().most_patience
 
 
 class Everything:
@@ -37,19 +37,19 @@ def machine() -> Broadcast:
 
 def pushed(node: Broadcast, source: DeviceId, record: Fresh, now: int, hops: int = HOPS) -> list[Effect]:
     effects = node.push_received(source, ANN, [record.id], hops, now)
-    return [*effects, *node.stored([record], source, How.PUSHED, now)]
+    return [*effects, *node.stored([record], source, ArrivalMode.PUSHED, now)]
 
 
 def fetched_beside(node: Broadcast, record: Fresh, now: int) -> list[Effect]:
     """The record is announced, does not come, is asked for and given. What follows from its coming."""
     node.announce_received(BESIDE, ANN, [short_id(record.id)], HOPS, now)
-    asked = [e for e in node.timer(now + MOST_PATIENCE) if isinstance(e, SendGraft)]
+    asked = [e for e in node.timer(now + MAX_PATIENCE) if isinstance(e, SendGraft)]
     assert asked == [SendGraft(BESIDE, ANN, (short_id(record.id),), Tree.NOBODY)]
-    return pushed(node, BESIDE, record, now + MOST_PATIENCE)
+    return pushed(node, BESIDE, record, now + MAX_PATIENCE)
 
 
 def joins(node: Broadcast, now: int) -> list[SendGraft]:
-    return [e for e in node.timer(now + MOST_PATIENCE + LATE_MS) if isinstance(e, SendGraft)]
+    return [e for e in node.timer(now + MAX_PATIENCE + LATE_MS) if isinstance(e, SendGraft)]
 
 
 def test_what_the_tree_never_brings_makes_who_gave_it_join() -> None:
@@ -76,7 +76,7 @@ def test_what_the_tree_brings_late_leaves_it_as_it_is() -> None:
     for number in range(1, 8):
         record, now = fresh(number, ANN), 10_000 * number
         fetched_beside(node, record, now)
-        late = node.push_received(IN_TREE, ANN, [record.id], HOPS, now + MOST_PATIENCE + 900)
+        late = node.push_received(IN_TREE, ANN, [record.id], HOPS, now + MAX_PATIENCE + 900)
         # It is no sign of a circle either.
         assert not [e for e in late if isinstance(e, SendPrune)]
         assert joins(node, now) == []
@@ -86,7 +86,7 @@ def test_a_late_copy_that_came_beside_the_tree_there_too_proves_nothing() -> Non
     node = machine()
     record = fresh(1, ANN)
     fetched_beside(node, record, 1000)
-    node.push_received(IN_TREE, ANN, [record.id], 0, 1000 + MOST_PATIENCE + 900)
+    node.push_received(IN_TREE, ANN, [record.id], 0, 1000 + MAX_PATIENCE + 900)
     assert joins(node, 1000) == [SendGraft(BESIDE, ANN, (), Tree.EVERYBODY)]
 
 

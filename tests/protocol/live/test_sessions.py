@@ -13,8 +13,8 @@ from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.live.batches import Batch, Start
 from pkn_protocol.live.rejoining import rejoin
-from pkn_protocol.live.session import Session
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.session import LiveSession
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
 from tests.vectors import live
@@ -29,14 +29,14 @@ class Machine:
 
     def __init__(self, number: int) -> None:
         self.me = m.Contact(DeviceId(bytes([number]) * 32), AuthorId(bytes([number]) * 32))
-        self.tree, self.starts = Tree(START), 0
+        self.tree, self.starts = StepTree(START), 0
         self.restart(0)
 
     def restart(self, now: float) -> None:
         """Lose all but the disk, with the tab's unacknowledged batches."""
         self.starts += 1
         self.tab, self.seq = bytes([self.me.device[0], self.starts]) * 4, 0
-        self.session = Session(ITEM, self.me, round(now * 1000), self.tree)
+        self.session = LiveSession(ITEM, self.me, round(now * 1000), self.tree)
         self.pending: list[Batch] = []
         self.head, self.offered = self.tree.head, b""
 

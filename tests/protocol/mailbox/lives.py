@@ -8,11 +8,11 @@ from typing import Any
 
 from pkn_protocol.mailbox import reading, writing
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS, MINUTE_MS
-from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.files import FileKind
 from pkn_protocol.mailbox.shelf import Shelf
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import DeviceRetraction
-from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Mailbox, Remove
+from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Remove, SetMailbox
 from pkn_protocol.teams.log import ChangeLog
 from tests.protocol.mailbox.machines import (
     CIRCLES,
@@ -145,7 +145,7 @@ class Life(Cloud):
         if self.anna.may_write():
             self.places.append(set())
             self._moved_at = len(self.files)
-            self.anna.sign(Mailbox("new", moves=True), Mailbox("new"))
+            self.anna.sign(SetMailbox("new", moves=True), SetMailbox("new"))
             self.anna.follow()
             self.backups.pop(self.anna, None)
             self.visit(self.anna, 1)
@@ -184,7 +184,7 @@ class Life(Cloud):
 
     def damage(self, _: Machine) -> None:
         self.damaged |= self._sample(
-            sorted(one.name for one in self._listed() if one.kind is not Kind.PART), 1
+            sorted(one.name for one in self._listed() if one.kind is not FileKind.PART), 1
         )
 
     def wipe(self, _: Machine) -> None:
@@ -238,13 +238,13 @@ class Life(Cloud):
 
     def _forge(self) -> None:
         """All have heard of the removals. Those who are out write under an old key, and replace all packs."""
-        packs = tuple(sorted(one.name for one in self._listed() if one.kind is Kind.PACK))
+        packs = tuple(sorted(one.name for one in self._listed() if one.kind is FileKind.PACK))
         for machine in self.machines:
             for team in machine.teams():
                 if team.epochs and machine not in self._members(team.id):
                     key, cover = Cid(min(team.epochs)), machine.membership(team.id).make_cover(packs)
                     record = Record(self.new_id(), machine.me, key, is_forged=True)
-                    machine.put(Kind.PACK, cover, ChangeLog(team.id), needs=(key, key), records=[record])
+                    machine.put(FileKind.PACK, cover, ChangeLog(team.id), needs=(key, key), records=[record])
                     machine.sync()
 
     def _check_marks(self) -> Iterator[str]:

@@ -15,10 +15,10 @@ from typing import Any, NamedTuple
 
 from pkn_protocol.mailbox import reading, receipts, writing
 from pkn_protocol.mailbox.bodies import Knock, Message
-from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, Contents, Entry, Status
-from pkn_protocol.mailbox.files import Cover, Kind, Lock
+from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, CatalogueEntry, Contents, FileStatus
+from pkn_protocol.mailbox.files import Cover, FileKind, Lock
 from pkn_protocol.mailbox.moving import is_left
-from pkn_protocol.mailbox.shelf import Holding, Shelf, Standpoint
+from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState, Shelf
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Act, Add, Change, Key, Lost, Remove
 from pkn_protocol.teams.disputes import disputed_causes, is_witness, judge
@@ -48,7 +48,7 @@ class File:
     """`log` is a letter's content. Of other files only the checks read it."""
 
     name: str
-    kind: Kind
+    kind: FileKind
     cover: Cover
     log: ChangeLog
     slots: Mapping[bytes, Sequence[bytes]] = field(default_factory=dict)
@@ -64,7 +64,7 @@ class File:
 
 
 class Opened(NamedTuple):
-    entry: Entry
+    entry: CatalogueEntry
     cover: Cover
     changes: Sequence[Change]
     file: File
@@ -122,7 +122,7 @@ class Cloud:
     def new_id(self) -> Any:
         return b"%06d" % next(self._numbers)
 
-    def new_name(self, kind: Kind) -> str:
+    def new_name(self, kind: FileKind) -> str:
         return f"{kind}-{self.chance.getrandbits(128):032x}.pkn"
 
 
@@ -160,10 +160,10 @@ class Machine:
     def teams(self) -> list[Team]:
         return [self.team(one) for one in CIRCLES if self.home.logs[one].changes]
 
-    def membership(self, circle: str = TEAM) -> Standpoint:
+    def membership(self, circle: str = TEAM) -> MailboxLocalState:
         team, outer = self.team(circle), self.team()
         due = due_people(team, outer) if circle == SECTION else ()
-        return Standpoint(
+        return MailboxLocalState(
             team,
             self.me,
             self.device,
@@ -195,7 +195,7 @@ class Machine:
         return Cid(self.team(circle).writing_tag or b"")
 
     def write(self, circle: str, *, erases: Cid | None = None, is_large: bool = False) -> None:
-        parts = (self.cloud.new_name(Kind.PART), self.cloud.new_name(Kind.PART)) if is_large else None
+        parts = (self.cloud.new_name(FileKind.PART), self.cloud.new_name(FileKind.PART)) if is_large else None
         self.home.parts |= set(parts or ())
         self._take([Record(self.cloud.new_id(), self.me, self.ensure_key(circle), erases, parts)])
 
@@ -286,11 +286,13 @@ class Machine:
             differing = (self._folders[at] ^ listed) - {name for _, name in later}
             self._folders[at] ^= {one for one in sorted(differing) if chance.random() < share}
 
-    def put(self, kind: Kind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> None:
+    def put(self, kind: FileKind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> None:
         file = File(name or self.cloud.new_name(kind), kind, cover, log, **fields)
         self.cloud.files[file.name] = file
         self._request(file.name, is_put=True)
-        entry = Entry(file.name, kind, file.size, self.now, Status.OPEN, is_taken=True, message=file.message)
+        entry = CatalogueEntry(
+            file.name, kind, file.size, self.now, FileStatus.OPEN, is_taken=True, message=file.message
+        )
         self.home.catalogue.put(replace(entry, cover=None if name else cover, contents=_contents(file)))
 
     def _request(self, name: str, *, is_put: bool) -> None:
@@ -330,18 +332,18 @@ class Machine:
                 home.catalogue.put(replace(entry, checked=self.now))
         self.waits = not self._read_letters() or self._work()
         self.waits |= (
-            any(one.missing_since or one.status is Status.DAMAGED for one in self._entries())
+            any(one.missing_since or one.status is FileStatus.DAMAGED for one in self._entries())
             and self.may_write()
         )
         self._idle[home.at] = None if home.catalogue.changed else state
 
     def shelf(self, circle: str = TEAM) -> Shelf:
-        return Shelf(self._standpoint(circle), self.home.catalogue.entries)
+        return Shelf(self._local_state(circle), self.home.catalogue.entries)
 
-    def _entries(self) -> Iterable[Entry]:
+    def _entries(self) -> Iterable[CatalogueEntry]:
         return self.home.catalogue.entries.values()
 
-    def _standpoint(self, circle: str) -> Standpoint:
+    def _local_state(self, circle: str) -> MailboxLocalState:
         home, here = self.home, self.membership(circle)
         devices: dict[AuthorId, list[DeviceId]] = {}
         for person, device in home.devices:
@@ -367,13 +369,13 @@ class Machine:
             is_leaving=self.has_left and circle == TEAM,
         )
 
-    def _is_whole(self, entry: Entry) -> bool:
+    def _is_whole(self, entry: CatalogueEntry) -> bool:
         self.cloud.requests += 1
         if is_damaged := entry.name in self.cloud.damaged:
             self.home.catalogue.put(entry.as_damaged(self.now))
         return not is_damaged
 
-    def _fetch(self, entry: Entry, covers: set[bytes]) -> tuple[Entry, File] | None:
+    def _fetch(self, entry: CatalogueEntry, covers: set[bytes]) -> tuple[CatalogueEntry, File] | None:
         """Open a file as far as this machine's keys allow."""
         file = self.cloud.files[entry.name]
         if not self._is_whole(entry):
@@ -384,7 +386,7 @@ class Machine:
             if entry.kind in reading.LETTERS
             else has_cover and self.home.keys.issuperset(file.needs)
         )
-        status, cover = Status.OPEN if opens else Status.LOCKED, file.cover if has_cover else None
+        status, cover = FileStatus.OPEN if opens else FileStatus.LOCKED, file.cover if has_cover else None
         entry = replace(
             entry, status=status, lock=file.lock, cover=cover, message=file.message if opens else None
         )
@@ -430,10 +432,10 @@ class Machine:
         if not self.team().log.changes:
             if self.link and not receipts.own_knocks(self._entries(), self.link, self.device):
                 cover = Cover(self.link, self.me, self.device, self.now)
-                self.put(Kind.KNOCK, cover, self.team().log, message=Knock("", b"", b""))
+                self.put(FileKind.KNOCK, cover, self.team().log, message=Knock("", b"", b""))
             return False
         covers, circles = reading.cover_secrets(self.teams()), [one.id for one in self.teams()]
-        kinds = (Kind.RECEIPT, Kind.KNOCK, Kind.PACK)
+        kinds = (FileKind.RECEIPT, FileKind.KNOCK, FileKind.PACK)
         self._read_packs(reading.unopened(self._entries(), kinds, covers, self.home.keys, self.now), covers)
         has_turn, waits = self._turn.has_come(self.now), False
         for circle in circles:
@@ -453,14 +455,14 @@ class Machine:
         for shelf in map(self.shelf, circles):
             waits |= self._write(shelf, has_turn=has_turn)
         self._turn.follow(
-            self.now, waits=waits, members=len(self.team().people), chance=self.cloud.chance.random()
+            self.now, waits=waits, members=len(self.team().people), random=self.cloud.chance.random()
         )
         return waits
 
-    def _read_packs(self, entries: Iterable[Entry], covers: set[bytes]) -> None:
+    def _read_packs(self, entries: Iterable[CatalogueEntry], covers: set[bytes]) -> None:
         for entry, file in filter(None, [self._fetch(one, covers) for one in entries]):
-            if file.kind is Kind.PACK:
-                here = self._standpoint(file.log.circle)
+            if file.kind is FileKind.PACK:
+                here = self._local_state(file.log.circle)
                 if reading.may_take(here, file.cover):
                     self._take(file.records)
                 erasures = self.erasures()
@@ -508,15 +510,20 @@ class Machine:
             } | self.home.records
             needs, records = (plan.epoch, here.team.writing_tag), [known[one] for one in plan.records]
             self.put(
-                Kind.PACK, here.make_cover(plan.replaces), log, needs=needs, records=records, gone=plan.gone
+                FileKind.PACK,
+                here.make_cover(plan.replaces),
+                log,
+                needs=needs,
+                records=records,
+                gone=plan.gone,
             )
         shelf = Shelf(here, catalogue.entries) if posting.packs else shelf
         if receipt := receipts.plan_receipt(shelf):
-            self.put(Kind.RECEIPT, receipt[0], log, message=receipt[1])
+            self.put(FileKind.RECEIPT, receipt[0], log, message=receipt[1])
         self._fetch_parts(shelf)
         for name in [name for one in posting.parts for name in here.held[one].parts or ()]:
             if shelf.needs_part(name):
-                self.put(Kind.PART, here.make_cover(), log, name)
+                self.put(FileKind.PART, here.make_cover(), log, name)
         self.delivered |= receipts.delivered_records(shelf)
         self.marked.update(self.home.records[one] for one in receipts.stored_records(shelf))
         return posting.waits
@@ -528,7 +535,7 @@ class Machine:
     def write_letters(self, shelf: Shelf) -> None:
         for plan in (writing.plan_move_notices if self.is_left else writing.plan_letters)(shelf):
             log = shelf.log
-            if plan.kind is Kind.NOTICE:
+            if plan.kind is FileKind.NOTICE:
                 log = ChangeLog(log.circle).extended(log.between((), plan.cover.heads))
             self.put(plan.kind, plan.cover, log, slots=plan.keys, devices=self.home.devices)
 

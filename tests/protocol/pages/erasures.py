@@ -12,7 +12,7 @@ from typing import Any
 
 from pkn_protocol.live.drafts import Content, merge_draft
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, is_deleted_by_end, next_level, plan_drops
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.pages.missed import find_missed_edits
 from pkn_protocol.pages.rules import after_version, item_state, level_after
 from pkn_protocol.records.codec import sign_record
@@ -23,7 +23,7 @@ from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.gaps import GAP
 from pknd.library.publishing.next_version import with_lasting
 from pknd.library.versions.successors import replaced_by
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Member, payload_of, person
 from tests.support.people import NOW
 
@@ -88,7 +88,7 @@ class Machine(Member):
     def make_drafts(self) -> int:
         if not self.state.late:
             return 0
-        history, before = History(self.saved.values(), self.drops), len(self.drafts)
+        history, before = VersionHistory(self.saved.values(), self.drops), len(self.drafts)
         seen, device = history.upto(self.state.heads), DeviceId(person(self.name + self.device).device.public)
         for edit in find_missed_edits(history, self.state.late, seen, self.author, device):
             if edit.head not in self.drafted:
@@ -97,7 +97,7 @@ class Machine(Member):
                 self.drafts.append(_Draft(self._merge(history, edit.bases), present, edit.versions))
         return len(self.drafts) - before
 
-    def _merge(self, history: History, bases: Sequence[Cid]) -> Content | None:
+    def _merge(self, history: VersionHistory, bases: Sequence[Cid]) -> Content | None:
         if not bases or not self.saved_texts.keys() >= set(bases):
             return None
         wording = history.wording(bases, bases[0], lambda version: version.id in self.saved_texts)
@@ -206,7 +206,7 @@ class ErasureHistory:
         older = sorted(
             (held[cid] for cid in near), key=lambda version: (version.time, version.id), reverse=True
         )
-        replaces = replaced_by([Held(0, version, 0, False, True, b"") for version in older], bases)
+        replaces = replaced_by([StoredRecord(0, version, 0, False, True, b"") for version in older], bases)
         if not (marks or machine.is_on_04):
             marks = {"cleaned": level_after(replaces, held.values(), machine.known) or None}
         body = with_lasting(Item("Router", payload=payload_of(text), **marks), state, self.now)

@@ -9,7 +9,7 @@ from itertools import permutations
 from random import Random
 from typing import Any
 
-from pkn_protocol.pages.history import History
+from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.pages.rules import after_version
 from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import Cid
@@ -20,7 +20,7 @@ from pkn_protocol.text.ancestry import versions_in
 from pkn_protocol.text.merge import count_conflicts
 from pknd.library.publishing.next_version import time_after, with_lasting
 from pknd.library.versions.successors import replaced_by
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Departure, Member, payload_of, person
 from tests.support.people import NOW
 
@@ -121,7 +121,7 @@ class Life:
         state, known = member.state, member.known
         near = {cid for base in bases for cid in (base, *member.held[base].replaces)} & member.held.keys()
         older = sorted((member.held[cid] for cid in near), key=lambda one: (one.time, one.id), reverse=True)
-        replaces = replaced_by([Held(0, one, 0, False, True, b"") for one in older], bases)
+        replaces = replaced_by([StoredRecord(0, one, 0, False, True, b"") for one in older], bases)
         replaces = replaces[: max(self.most_links, len(bases))]
         others = [member.held[cid].time for cid in state.heads if cid not in replaces]
         time = time_after(self.now + member.clock_offset, [*others, state.position.time])
@@ -195,7 +195,7 @@ class Life:
     def _drop(self, member: Member) -> bool:
         """Drop the member's own old versions."""
         heads = member.state.heads
-        past = History(member.versions).before(heads)
+        past = VersionHistory(member.versions).before(heads)
         own = [one for one in member.versions if one.author == member.author and one.id in past]
         if not own or heads != member.state.wording.merged or len(heads) > 1 or not self._may_edit(member):
             return False
@@ -302,7 +302,7 @@ class Life:
                 "a head is beside without cause"
             )
             self.seen["ends with a head beside"] += 1
-        truth = History(one for one in self.log if one.is_item)
+        truth = VersionHistory(one for one in self.log if one.is_item)
         assert truth.upto(state.wording.merged) >= self.clean_versions, "the text has missed an erasure"
         if len(truth.newest(state.heads)) < len(state.heads):
             assert self.has_old or self.leaver, "a replaced version is a head again"

@@ -16,7 +16,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reconciliation import compare
 from pkn_protocol.reconciliation.compare import (
-    MOST_LISTED_IDS,
+    MAX_LISTED_IDS,
     Ended,
     Initiator,
     Lacking,
@@ -25,7 +25,7 @@ from pkn_protocol.reconciliation.compare import (
     Responder,
     within_limit,
 )
-from pkn_protocol.reconciliation.pace import MOST_ASKS
+from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET
 from pkn_protocol.reconciliation.rows import Key, comparison_key, root_of
 from pkn_protocol.reconciliation.short_ids import cut
 from pkn_protocol.reconciliation.siphash import siphash
@@ -291,7 +291,7 @@ def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     # The lists are true, so that all is found; the symbols cost no more than twice the lists.
     assert_all_found(one, other, meeting.lacking())
     assert meeting.total < 3.5 * honest
-    assert meeting.trips < 2 * (2 * MOST_ASKS + 10)
+    assert meeting.trips < 2 * (2 * MAX_REQUESTS_PER_SET + 10)
 
 
 @pytest.mark.slow
@@ -344,7 +344,7 @@ CODE = m.Group(*ROW[:2], (671,), 100, m.Form.CODE, bytes(34))
         m.Groups(1, b"", (replace(CODE, form=m.Form.PRINT, data=bytes(16)),)),
         m.Groups(1, b"", (replace(CODE, form=m.Form.SHORT, data=bytes(8)),)),
         m.Groups(1, b"", (replace(CODE, total=2, form=m.Form.SHORT, data=bytes(16)),)),
-        m.Groups(1, b"", (replace(CODE, total=MOST_LISTED_IDS + 1),)),
+        m.Groups(1, b"", (replace(CODE, total=MAX_LISTED_IDS + 1),)),
         m.Parts(1, (m.Part(0, m.Form.CODE, bytes(17)),)),
         m.Same(1),
         m.Lacks(1, (), ()),
@@ -369,7 +369,7 @@ def test_a_responder_gives_rows_within_bounds() -> None:
         machine.receive(m.MoreRows(1, 0))
     machine, _ = responder(held)
     with pytest.raises(ChannelError):
-        for _ in range(MOST_ASKS + 2):
+        for _ in range(MAX_REQUESTS_PER_SET + 2):
             machine.receive(m.MoreRows(1, 1))
 
 
@@ -405,7 +405,7 @@ def test_an_initiator_gives_each_list_once_and_takes_no_more_than_is_compared(
         machine, _ = _at_ids()
         with pytest.raises(ChannelError):
             machine.receive(message)
-    monkeypatch.setattr(compare, "MOST_LISTED_IDS", 200)
+    monkeypatch.setattr(compare, "MAX_LISTED_IDS", 200)
     machine, _ = _at_ids()
     with pytest.raises(ChannelError) as error:
         machine.receive(m.Lacks(1, (m.Part(0, m.Form.SHORT, bytes(201 * 8)),), ()))
@@ -462,7 +462,7 @@ def test_rows_that_come_while_the_own_ones_are_read_wait() -> None:
 
 def test_what_is_too_much_for_one_comparison_waits_for_the_next_one() -> None:
     counts: dict[Key, tuple[int, bytes]] = {
-        (b"", author(1), period): (MOST_LISTED_IDS // 2, b"") for period in (0, 9, 8)
+        (b"", author(1), period): (MAX_LISTED_IDS // 2, b"") for period in (0, 9, 8)
     }
     assert within_limit(counts, counts) == (((b"", author(1), 0), (b"", author(1), 9)), True)
     assert within_limit(list(counts)[:2], counts)[1] is False

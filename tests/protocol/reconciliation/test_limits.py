@@ -11,9 +11,9 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.channel.messages import Form, Rows
 from pkn_protocol.reconciliation.group_solver import GroupSolver
 from pkn_protocol.reconciliation.groups import GroupSource, grouped, newest_first
-from pkn_protocol.reconciliation.pace import MOST_ASKS, most_symbols, next_symbols
+from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET, most_symbols, next_symbols
 from pkn_protocol.reconciliation.row_codes import RowSolver
-from pkn_protocol.reconciliation.rows import MOST_COMPARED_ROWS
+from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS
 from pkn_protocol.reconciliation.sums import counts_at
 from pkn_protocol.records.ids import Cid
 
@@ -33,15 +33,15 @@ def test_the_list_is_asked_for_where_more_symbols_would_be_needed_than_are_sent(
 
 
 def test_as_many_rows_are_compared_as_are_allowed() -> None:
-    first = Rows(1, MOST_COMPARED_ROWS, Form.CODE, bytes(17 * 16))
+    first = Rows(1, MAX_COMPARED_ROWS, Form.CODE, bytes(17 * 16))
     RowSolver(b"k" * 16, {}).take(first)
     with pytest.raises(ChannelError):
-        RowSolver(b"k" * 16, {}).take(Rows(1, MOST_COMPARED_ROWS + 1, Form.CODE, first.data))
+        RowSolver(b"k" * 16, {}).take(Rows(1, MAX_COMPARED_ROWS + 1, Form.CODE, first.data))
 
 
 def test_after_enough_asks_the_list_is_asked_for() -> None:
-    assert next_symbols(4, 1, 1_000_000, MOST_ASKS - 1) > 0
-    assert next_symbols(4, 1, 1_000_000, MOST_ASKS) == 0
+    assert next_symbols(4, 1, 1_000_000, MAX_REQUESTS_PER_SET - 1) > 0
+    assert next_symbols(4, 1, 1_000_000, MAX_REQUESTS_PER_SET) == 0
 
 
 def group(total: int, data: bytes, form: m.Form = m.Form.SHORT, periods: tuple[int, ...] = (1,)) -> m.Group:

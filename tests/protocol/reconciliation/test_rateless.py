@@ -12,9 +12,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.pace import next_symbols
-from pkn_protocol.reconciliation.rateless import MOST_PEELINGS, Decoder, Encoder
+from pkn_protocol.reconciliation.rateless import MAX_PEELING_ROUNDS, Decoder, Encoder
 from pkn_protocol.reconciliation.siphash import Words, siphash
-from pkn_protocol.reconciliation.symbols import MOST_SYMBOLS, SYMBOL_BYTES, Symbols, advance
+from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, SYMBOL_BYTES, Symbols, advance
 from tests.support.sizes import examples
 
 KEY = bytes(range(16))
@@ -62,7 +62,7 @@ def test_siphash_is_the_published_function() -> None:
         siphash(b"short", message)
 
 
-@given(st.integers(0, MOST_SYMBOLS - 1), items)
+@given(st.integers(0, MAX_SYMBOLS - 1), items)
 def test_the_next_index_is_that_of_the_rule_in_whole_numbers(index: int, state: int) -> None:
     indices, states = advance(np.array([index], np.uint64), np.array([state], np.uint64))
     state = (state * 6364136223846793005 + 1442695040888963407) & MASK
@@ -71,7 +71,7 @@ def test_the_next_index_is_that_of_the_rule_in_whole_numbers(index: int, state: 
     root = isqrt(passed)
     following = root - 1 + (root * (root + 1) <= passed)
     assert states[0] == state
-    assert indices[0] == following if following < MOST_SYMBOLS else indices[0] >= MOST_SYMBOLS
+    assert indices[0] == following if following < MAX_SYMBOLS else indices[0] >= MAX_SYMBOLS
 
 
 @pytest.mark.slow
@@ -199,17 +199,17 @@ def test_symbols_made_to_go_round_for_ever_do_not() -> None:
     decoder = Decoder(KEY, [np.empty(0, np.uint64)], [1])
     decoder.add(symbols, np.array([len(values)]))
     assert not decoder.complete()[0]
-    assert len(decoder.differences()[0][0]) <= len(values) * MOST_PEELINGS
+    assert len(decoder.differences()[0][0]) <= len(values) * MAX_PEELING_ROUNDS
 
 
 def test_no_set_has_symbols_without_end() -> None:
     encoder = Encoder(KEY, [words({1, 2, 3})])
-    encoder.take(np.array([MOST_SYMBOLS]))
+    encoder.take(np.array([MAX_SYMBOLS]))
     with pytest.raises(ValueError, match="symbols"):
         encoder.take(np.array([1]))
 
 
-@given(st.integers(1, MOST_SYMBOLS), st.floats(0, 2e6), st.integers(0, 2**20), st.integers(0, 100))
+@given(st.integers(1, MAX_SYMBOLS), st.floats(0, 2e6), st.integers(0, 2**20), st.integers(0, 100))
 def test_what_is_asked_for_never_costs_more_than_the_list(
     made: int, differences: float, total: int, asks: int
 ) -> None:
@@ -217,4 +217,4 @@ def test_what_is_asked_for_never_costs_more_than_the_list(
     assert count >= 0
     if count:
         assert count * SYMBOL_BYTES < total * 8
-        assert made + count <= MOST_SYMBOLS
+        assert made + count <= MAX_SYMBOLS

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.sums import (
     HOUR_MS,
-    MOST_AHEAD_MS,
+    MAX_AHEAD_MS,
     PeriodSum,
     comparison_instant,
     counts_at,
@@ -48,7 +48,7 @@ def test_periods_are_months_in_utc(time: int, period: int) -> None:
 def test_a_comparison_counts_what_clocks_ten_minutes_ahead_have_written(now: int) -> None:
     at = comparison_instant(now)
     assert at % HOUR_MS == 0
-    assert now + MOST_AHEAD_MS < at <= now + MOST_AHEAD_MS + HOUR_MS
-    assert counts_at(now + MOST_AHEAD_MS, None, at)
+    assert now + MAX_AHEAD_MS < at <= now + MAX_AHEAD_MS + HOUR_MS
+    assert counts_at(now + MAX_AHEAD_MS, None, at)
     assert not counts_at(at + 1, None, at)
     assert not counts_at(0, at, at)

@@ -17,7 +17,7 @@ from pkn_protocol.records.cbor import BadEncoding, decode
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.membership import MOST_MEMBERS, Membership, mark, merged_members, read_membership
+from pkn_protocol.records.membership import MAX_MEMBERS, Membership, mark, merged_members, read_membership
 from pkn_protocol.records.settings import OwnSetting, own_setting, sign_setting
 from pkn_protocol.records.signing import Ed25519Key
 
@@ -26,7 +26,7 @@ AUTHOR, DEVICE = (
     Ed25519Key.from_seed(bytes.fromhex(VECTORS[name])) for name in ("author_seed", "device_seed")
 )
 ME = AuthorId(AUTHOR.public)
-PEOPLE = [AuthorId(bytes([number]) * 32) for number in range(2 * MOST_MEMBERS)]
+PEOPLE = [AuthorId(bytes([number]) * 32) for number in range(2 * MAX_MEMBERS)]
 
 
 def test_a_consent_makes_one_device_record_and_no_changed_byte_makes_another() -> None:

@@ -13,8 +13,8 @@ from pkn_protocol.records.recognised import (
     SCAN,
     SPEECH,
     Paragraph,
-    Part,
     Recognised,
+    RecognisedPart,
     counting,
     fitting,
     one_line,
@@ -44,7 +44,7 @@ _TEXTS = st.builds(lambda text, times: one_line(text * times), st.text(max_size=
 
 @given(st.dictionaries(st.integers(0, 9999), _TEXTS | st.just("*" * 3000), max_size=30))
 def test_any_words_come_back_from_valid_records(said: dict[int, str]) -> None:
-    whole = Part(0, 10_000, tuple(Paragraph(*one) for one in sorted(said.items())), is_last=True)
+    whole = RecognisedPart(0, 10_000, tuple(Paragraph(*one) for one in sorted(said.items())), is_last=True)
     written = (write_part(FILM, part) for part in fitting(whole, SPEECH))
     words = counted(ANNA.record("comment", body, item=FILM.id, extra=extra) for body, extra in written)
     assert words.paragraphs == [one for one in whole.paragraphs if one.text]
@@ -56,13 +56,13 @@ _VALUES = st.integers(-1, 9) | st.booleans() | st.text(max_size=2) | st.lists(st
 
 @given(st.dictionaries(st.sampled_from(["start", "end", "at", "last", "edits", "cleaned"]), _VALUES))
 def test_any_fields_give_a_sound_part_or_none(fields) -> None:
-    body, extra = write_part(FILM, Part(0, 5, (Paragraph(2, "Hello"),)))
+    body, extra = write_part(FILM, RecognisedPart(0, 5, (Paragraph(2, "Hello"),)))
     part = read_part(ANNA.record("comment", body, item=FILM.id, extra=extra | fields))
     assert part is None or all(part.start <= one.position < part.end for one in part.paragraphs)
 
 
 def test_scanned_words_stand_on_their_pages() -> None:
     words = Recognised(
-        (Part(0, 5000, (Paragraph(2000, "Two"), Paragraph(4000, "Four"), Paragraph(4001, "End"))),)
+        (RecognisedPart(0, 5000, (Paragraph(2000, "Two"), Paragraph(4000, "Four"), Paragraph(4001, "End"))),)
     )
     assert words.joined(SCAN, "One\n\n\f\fThree") == "One\n\n\fTwo\n\n\fThree\n\n\fFour\n\nEnd"

@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES, RECORD_BYTES, TIME_MOST
 from pkn_protocol.records.model import Unknown
 from pkn_protocol.records.recovery import (
-    MOST_PARTS,
+    MAX_PARTS,
     DatedState,
     KnownEpoch,
     KnownPerson,
@@ -71,7 +71,7 @@ def test_the_size_tells_little_of_how_many_people_are_trusted() -> None:
 
 def test_more_people_than_fit_are_left_out_the_oldest_first() -> None:
     records = written(friends(5000))
-    assert len(records) == MOST_PARTS
+    assert len(records) == MAX_PARTS
     assert all(len(record.block) <= RECORD_BYTES for record in records)
     kept = [one for record in records for one in (open_recovery(record, AUTHOR) or SelfState()).people]
     assert kept == list(friends(5000).people[: len(kept)])

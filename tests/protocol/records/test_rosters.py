@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import Membership, mark
 from pkn_protocol.records.model import Grant, Record, Unknown
 from pkn_protocol.records.rosters import (
-    MOST_MEMBERS,
+    MAX_MEMBERS,
     ROSTER_FIELD,
     Roster,
     is_circle_name,
@@ -116,7 +116,7 @@ def test_some_names_are_none(name: str) -> None:
 
 
 def test_the_largest_roster_fits_into_a_grant() -> None:
-    members = {AuthorId(bytes((n,)) * 32): 65535 for n in range(MOST_MEMBERS)}
+    members = {AuthorId(bytes((n,)) * 32): 65535 for n in range(MAX_MEMBERS)}
     body = Grant(FIRST.tag, FIRST.epoch_id, (b"x" * 80,) * 128, b"e" * 2088, 9)
     times = Membership().changed([AuthorId(bytes((n, 0)) * 16) for n in range(1, 51)], members, 2**47)
     roster = seal_roster(
@@ -147,7 +147,7 @@ def test_a_circle_is_forked_when_its_last_roster_misses_a_change() -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "number", "count"), [("a/b", 0, 0), ("a", 65536, 0), ("a", 0, MOST_MEMBERS + 1)]
+    ("name", "number", "count"), [("a/b", 0, 0), ("a", 65536, 0), ("a", 0, MAX_MEMBERS + 1)]
 )
 def test_a_roster_that_nobody_could_read_is_not_written(name: str, number: int, count: int) -> None:
     members = {AuthorId(bytes((n,)) * 32): 0 for n in range(count)}

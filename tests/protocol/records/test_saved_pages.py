@@ -7,7 +7,7 @@ from hashlib import blake2b
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.saved_pages import MOST_BYTES, SavedPage, page_fields, read_page
+from pkn_protocol.records.saved_pages import MAX_PAGE_BYTES, SavedPage, page_fields, read_page
 
 ABOUT = Cid(bytes.fromhex("01711220") + bytes(32))
 
@@ -23,5 +23,5 @@ def test_only_a_whole_page_within_the_limit_counts() -> None:
     parts = [*page_fields(ABOUT, long), *page_fields(ABOUT, short)]
     assert read_page(reversed(parts * 2)) == long
     assert read_page(parts[1:]) == short
-    assert read_page(page_fields(ABOUT, SavedPage("x" * MOST_BYTES)))
-    assert read_page(page_fields(ABOUT, SavedPage("x" * (MOST_BYTES + 1)))) is None
+    assert read_page(page_fields(ABOUT, SavedPage("x" * MAX_PAGE_BYTES)))
+    assert read_page(page_fields(ABOUT, SavedPage("x" * (MAX_PAGE_BYTES + 1)))) is None

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.control.query import ENOUGH_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.search.budget import MOST_NODES, Budget, SeenQueries
+from pkn_protocol.search.budget import MAX_NODES, Budget, SeenQueries
 from pkn_protocol.search.fanout import (
     AT_ONCE,
     AskPeer,
@@ -165,7 +165,7 @@ def test_peers_that_were_silent_before_are_not_waited_for() -> None:
 def test_if_nobody_answers_it_ends_and_says_that_it_is_not_complete() -> None:
     outcome = play(FanOut(10, {}), [peer(number, unknown=True) for number in range(40)], {})
     assert outcome.complete is False
-    assert len(outcome.asked) == MOST_NODES
+    assert len(outcome.asked) == MAX_NODES
 
 
 def test_a_peer_that_fails_is_not_waited_for_and_another_takes_its_place() -> None:
@@ -329,11 +329,11 @@ def test_whatever_peers_do_a_query_ends_within_its_bounds(
 ) -> None:
     fan = FanOut(10, {cid(1): 1.0})
     outcome = play(fan, peers, delays, answers)
-    assert len(outcome.asked) == len(set(outcome.asked)) <= MOST_NODES
+    assert len(outcome.asked) == len(set(outcome.asked)) <= MAX_NODES
     assert set(outcome.asked) <= {candidate.device for candidate in peers}
     assert outcome.complete is not None
     assert len(fan.top()) <= 10
-    assert sum(1 + one.nodes for one in outcome.budgets) <= MOST_NODES
+    assert sum(1 + one.nodes for one in outcome.budgets) <= MAX_NODES
     assert outcome.complete is (fan.answers == fan.asked)
     assert set(outcome.asked[:AT_ONCE]) >= set(outcome.asked[: min(AT_ONCE, len(peers))])
 

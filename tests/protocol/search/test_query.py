@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import (
-    MOST_CHARS,
-    MOST_SENT_CHARS,
-    MOST_SENT_TERMS,
-    MOST_TERMS,
+    MAX_QUERY_CHARS,
+    MAX_QUERY_TERMS,
+    MAX_SENT_CHARS,
+    MAX_SENT_TERMS,
     BadQuery,
     EmptyQuery,
     Query,
@@ -100,9 +100,9 @@ def test_of_a_phrase_stop_words_cannot_be_required_of_a_sketch() -> None:
         ('""', EmptyQuery),
         ("!?", EmptyQuery),
         ("\u0301", EmptyQuery),
-        ("x" * (MOST_CHARS + 1), QueryTooLong),
-        ("drag " + " ".join(f"-w{n}" for n in range(MOST_TERMS + 1)), TooManyTerms),
-        (f'drag -"{" ".join(f"{n}" for n in range(MOST_TERMS + 1))}"', TooManyTerms),
+        ("x" * (MAX_QUERY_CHARS + 1), QueryTooLong),
+        ("drag " + " ".join(f"-w{n}" for n in range(MAX_QUERY_TERMS + 1)), TooManyTerms),
+        (f'drag -"{" ".join(f"{n}" for n in range(MAX_QUERY_TERMS + 1))}"', TooManyTerms),
     ],
 )
 def test_what_cannot_be_asked_says_why(text: str, error: type[BadQuery]) -> None:
@@ -111,18 +111,21 @@ def test_what_cannot_be_asked_says_why(text: str, error: type[BadQuery]) -> None
 
 
 def test_at_the_limits_a_query_is_read() -> None:
-    assert len(parse_query("x" * MOST_CHARS, ()).terms) == 1
-    assert len(parse_query(" ".join(f"w{n}" for n in range(MOST_TERMS + 9)), {"en"}).terms) == MOST_TERMS
+    assert len(parse_query("x" * MAX_QUERY_CHARS, ()).terms) == 1
+    assert (
+        len(parse_query(" ".join(f"w{n}" for n in range(MAX_QUERY_TERMS + 9)), {"en"}).terms)
+        == MAX_QUERY_TERMS
+    )
 
 
-@given(st.text(max_size=MOST_CHARS + 5) | st.text('ab "-边\u0301', max_size=80))
+@given(st.text(max_size=MAX_QUERY_CHARS + 5) | st.text('ab "-边\u0301', max_size=80))
 def test_any_text_is_a_query_or_a_typed_error(text: str) -> None:
     try:
         query = parse_query(text, {"en", "de"})
     except BadQuery as error:
         assert str(error)
     else:
-        assert 1 <= len(query.terms) <= MOST_TERMS
+        assert 1 <= len(query.terms) <= MAX_QUERY_TERMS
         assert all(term.stems for term in query.terms)
         assert all(phrase for phrase in query.phrases)
 
@@ -257,8 +260,8 @@ def test_of_a_long_question_the_rarest_words_are_sent() -> None:
     sent = sent_part(query, statistics(query, (1 + number % 70 for number in count())))
     assert sent is not None
     told, figures = sent
-    assert len(told.terms) == MOST_SENT_TERMS and max(figures.frequencies) == 7
-    assert len(told.text) <= MOST_SENT_CHARS
+    assert len(told.terms) == MAX_SENT_TERMS and max(figures.frequencies) == 7
+    assert len(told.text) <= MAX_SENT_CHARS
 
 
 def test_nothing_is_sent_of_a_question_that_only_texts_here_can_answer() -> None:

@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 
 from pkn_protocol.channel.messages import Message
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
-from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
-from pkn_protocol.sync.spreading import Eager, How, Neighbours, Spread
+from pkn_protocol.sync.facts import ConnectionId, ConnectionInfo, RecordFacts
+from pkn_protocol.sync.spreading import ArrivalMode, Eager, Neighbours, Spread
 
 
 class Flooding:
@@ -21,7 +21,7 @@ class Flooding:
     def attach(self, neighbours: Neighbours) -> None:
         return None
 
-    def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
+    def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
         self._neighbours[conn] = None
         return ()
 
@@ -35,7 +35,7 @@ class Flooding:
         return ()
 
     def fresh(
-        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
+        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
         return [Eager(conn, tuple(records)) for conn in self._neighbours if conn != source]
 

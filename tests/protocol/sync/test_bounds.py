@@ -16,16 +16,16 @@ from pkn_protocol.sync.fetch_queue import (
     ASKED_MS,
     CLAIM_MS,
     COME_MS,
-    MOST_ASKED,
-    MOST_COME,
+    MAX_GRAFTED_RECORDS,
+    MAX_RECENT_RECORDS,
     PATIENCE_MS,
     Claims,
     FetchQueue,
 )
-from pkn_protocol.sync.spreading import How
+from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.sync.wants import (
-    MOST_AUTHORS,
+    MAX_AUTHORS,
     PairKey,
     PeerWant,
     changed_by,
@@ -71,7 +71,7 @@ def test_what_came_is_remembered_for_a_while_by_either_of_its_names() -> None:
     claims.came([(ANN, cid(1))], NOW)
     for name in ((ANN, short(1)), (ANN, cid(1))):
         assert claims.has_come(name, NOW + COME_MS - 1) and not claims.has_come(name, NOW + COME_MS)
-    claims.came([(ANN, cid(number)) for number in range(2, MOST_COME + 1)], NOW)
+    claims.came([(ANN, cid(number)) for number in range(2, MAX_RECENT_RECORDS + 1)], NOW)
     assert claims.has_come((ANN, short(1)), NOW)
     claims.came([(ANN, cid(0))], NOW)
     assert not claims.has_come((ANN, short(1)), NOW) and claims.has_come((ANN, short(2)), NOW)
@@ -87,9 +87,9 @@ def test_what_a_neighbour_was_asked_for_is_waited_for_once() -> None:
     assert not claims.is_asked(name, NOW + CLAIM_MS - 1)
     claims.asked(ANN, [short(0)], NOW + CLAIM_MS)
     assert claims.is_asked(name, NOW + CLAIM_MS)
-    claims.asked(ANN, [short(number) for number in range(1, MOST_ASKED + 1)], NOW + CLAIM_MS)
-    assert claims.is_asked((ANN, short(MOST_ASKED - 1)), NOW + CLAIM_MS)
-    assert not claims.is_asked((ANN, short(MOST_ASKED)), NOW + CLAIM_MS)
+    claims.asked(ANN, [short(number) for number in range(1, MAX_GRAFTED_RECORDS + 1)], NOW + CLAIM_MS)
+    assert claims.is_asked((ANN, short(MAX_GRAFTED_RECORDS - 1)), NOW + CLAIM_MS)
+    assert not claims.is_asked((ANN, short(MAX_GRAFTED_RECORDS)), NOW + CLAIM_MS)
 
 
 def test_a_request_is_overdue_when_patience_ends_and_can_fail_once() -> None:
@@ -111,7 +111,7 @@ def batches(*parts: list[bytes]) -> list[int]:
     """How many blocks each batch has."""
     waiting, sizes = Arrivals(), []
     for part in parts:
-        waiting.put(part, How.FETCHED, ordered=False)
+        waiting.put(part, ArrivalMode.FETCHED, ordered=False)
     while (batch := waiting.next_batch(1, only_ordered=False)) is not None:
         sizes.append(len(batch))
         waiting.stored(1)
@@ -130,12 +130,12 @@ def test_a_batch_holds_as_much_as_is_stored_at_once() -> None:
 
 def test_what_others_need_is_stored_first_and_alone() -> None:
     waiting = Arrivals()
-    waiting.put([b"later"], How.FETCHED, ordered=False)
+    waiting.put([b"later"], ArrivalMode.FETCHED, ordered=False)
     assert waiting.next_batch(1, only_ordered=True) is None
-    waiting.put([b"first"], How.FETCHED, ordered=True)
+    waiting.put([b"first"], ArrivalMode.FETCHED, ordered=True)
     assert waiting.next_batch(1, only_ordered=True) == (b"first",)
     assert waiting.next_batch(2, only_ordered=False) is None
-    waiting.put([b"second"], How.FETCHED, ordered=True)
+    waiting.put([b"second"], ArrivalMode.FETCHED, ordered=True)
     assert waiting.next_batch(2, only_ordered=False) is None
     waiting.stored(1)
     assert waiting.next_batch(2, only_ordered=False) == (b"second",)
@@ -145,11 +145,11 @@ def test_what_others_need_is_stored_first_and_alone() -> None:
 
 def test_three_batches_are_stored_at_a_time_each_of_what_came_one_way() -> None:
     waiting = Arrivals()
-    for number, how in enumerate((How.PUSHED, How.FETCHED) * 2):
+    for number, how in enumerate((ArrivalMode.PUSHED, ArrivalMode.FETCHED) * 2):
         waiting.put([b"%d" % number], how, ordered=False)
     assert waiting.next_batch(1, only_ordered=False) == (b"0",)
     assert waiting.next_batch(2, only_ordered=False) == (b"1",)
-    assert (waiting.how(1), waiting.how(2)) == (How.PUSHED, How.FETCHED)
+    assert (waiting.how(1), waiting.how(2)) == (ArrivalMode.PUSHED, ArrivalMode.FETCHED)
     assert waiting.next_batch(3, only_ordered=False) == (b"2",)
     assert waiting.next_batch(4, only_ordered=False) is None
     waiting.stored(1)
@@ -160,10 +160,10 @@ def test_three_batches_are_stored_at_a_time_each_of_what_came_one_way() -> None:
     ("sizes", "parts"),
     [
         ([], []),
-        ([1] * m.MOST_FETCHED, [m.MOST_FETCHED]),
-        ([1] * (m.MOST_FETCHED + 1), [m.MOST_FETCHED, 1]),
-        ([1, m.MOST_RECORD_BYTES - 1], [2]),
-        ([1, m.MOST_RECORD_BYTES], [1, 1]),
+        ([1] * m.MAX_FETCHED_RECORDS, [m.MAX_FETCHED_RECORDS]),
+        ([1] * (m.MAX_FETCHED_RECORDS + 1), [m.MAX_FETCHED_RECORDS, 1]),
+        ([1, m.MAX_RECORD_BYTES - 1], [2]),
+        ([1, m.MAX_RECORD_BYTES], [1, 1]),
     ],
 )
 def test_blocks_go_in_messages_of_bounded_size(sizes: list[int], parts: list[int]) -> None:
@@ -200,21 +200,21 @@ def test_of_two_floors_the_higher_one_holds() -> None:
 
 
 def test_a_peer_wants_as_many_authors_as_are_allowed() -> None:
-    entries = tuple(m.WantEntry(number.to_bytes(8, "big")) for number in range(MOST_AUTHORS + 1))
-    assert len(changed_by(PeerWant(), m.Want(1, 0, entries[1:])).floors) == MOST_AUTHORS
+    entries = tuple(m.WantEntry(number.to_bytes(8, "big")) for number in range(MAX_AUTHORS + 1))
+    assert len(changed_by(PeerWant(), m.Want(1, 0, entries[1:])).floors) == MAX_AUTHORS
     with pytest.raises(ChannelError):
         changed_by(PeerWant(), m.Want(1, 0, entries))
 
 
 def test_records_of_unknown_devices_are_kept_up_to_a_number_and_named_up_to_another() -> None:
     waiting = Orphans()
-    blocks = [b"%d" % number for number in range(arrivals.MOST_ORPHANS + arrivals.MOST_STRAYS + 1)]
+    blocks = [b"%d" % number for number in range(arrivals.MAX_ORPHANS + arrivals.MAX_ORPHAN_IDS + 1)]
     assert not waiting.add([]) and not waiting.waits
     assert waiting.add(blocks)
     assert waiting.add(blocks[:1])
     assert waiting.give_up() == tuple(map(dag_cbor_cid, blocks[:-1]))
     assert not waiting.waits and not waiting.add(blocks[:1])
-    assert waiting.try_again() == tuple(blocks[: arrivals.MOST_ORPHANS])
+    assert waiting.try_again() == tuple(blocks[: arrivals.MAX_ORPHANS])
 
 
 def test_records_may_be_gone_of_authors_whose_floor_has_moved() -> None:

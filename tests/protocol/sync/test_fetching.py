@@ -9,11 +9,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_protocol.channel.messages import MOST_FETCHED, Fetch
+from pkn_protocol.channel.messages import MAX_FETCHED_RECORDS, Fetch
 from pkn_protocol.reconciliation.compare import LackingRow
 from pkn_protocol.records.ids import AuthorId, ShortId, dag_cbor_cid, short_id
 from pkn_protocol.sync.facts import Horizon, Progress
-from pkn_protocol.sync.fetch_queue import ASKED_MS, CLAIM_MS, MOST_REQUESTS, PATIENCE_MS, Claims, FetchQueue
+from pkn_protocol.sync.fetch_queue import (
+    ASKED_MS,
+    CLAIM_MS,
+    MAX_CONCURRENT_FETCHES,
+    PATIENCE_MS,
+    Claims,
+    FetchQueue,
+)
 from tests.support.sizes import examples
 
 NOW = 1_000_000
@@ -74,7 +81,7 @@ def test_requests_are_bounded_in_number_and_size_and_standing_ones_go_apart() ->
         fetch = fetching.next_fetch(number, NOW, 10_000)
         if fetch is not None:
             sizes.append(len(names_in(fetch)))
-    assert sizes == [10, *[MOST_FETCHED] * (MOST_REQUESTS - 1)]
+    assert sizes == [10, *[MAX_FETCHED_RECORDS] * (MAX_CONCURRENT_FETCHES - 1)]
     before = fetching.standing_under_way
     assert fetching.replied(0, 10, NOW, more=False) is True
     assert (before, fetching.standing_under_way) == (True, False)
@@ -157,7 +164,7 @@ def test_over_several_connections_each_record_is_asked_for_and_once_if_nothing_f
         number += 1
         fetch = queue.next_fetch(number, NOW, chance.randint(0, 600))
         if fetch is not None:
-            assert len(names_in(fetch)) <= MOST_FETCHED
+            assert len(names_in(fetch)) <= MAX_FETCHED_RECORDS
             asked += names_in(fetch)
             open_requests.append((queue, number))
         elif open_requests:

@@ -15,7 +15,7 @@ from pkn_protocol.reconciliation.sums import HOUR_MS, comparison_instant
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowName, RowsQuery, RowsRead
-from pkn_protocol.sync.kept_root import MOST_LATE_CHANGES, KeptRoot, roots_read
+from pkn_protocol.sync.kept_root import MAX_BUFFERED_CHANGES, KeptRoot, roots_read
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import NOW, MemoryStore, author_id, entry_of, make_block, row_of
 from tests.support.sizes import examples
@@ -199,7 +199,7 @@ def test_a_change_that_an_answer_includes_needs_no_second_reading() -> None:
     assert owner.check()
 
 
-@pytest.mark.parametrize("count", [MOST_LATE_CHANGES, MOST_LATE_CHANGES + 1])
+@pytest.mark.parametrize("count", [MAX_BUFFERED_CHANGES, MAX_BUFFERED_CHANGES + 1])
 def test_changes_during_a_reading_are_kept_up_to_a_limit(count: int) -> None:
     owner = Owner(random.Random(1), floors=False)
     query = owner.asked()
@@ -209,7 +209,7 @@ def test_changes_during_a_reading_are_kept_up_to_a_limit(count: int) -> None:
     _, [change] = owner.store.put([unwanted], NOW)
     owner.kept.change([change] * count, owner.store.version)
     owner.take(query, answer)
-    assert owner.check() is (count == MOST_LATE_CHANGES)
+    assert owner.check() is (count == MAX_BUFFERED_CHANGES)
 
 
 def test_the_first_change_beyond_the_limit_is_not_lost() -> None:
@@ -217,7 +217,7 @@ def test_the_first_change_beyond_the_limit_is_not_lost() -> None:
     query = owner.asked()
     answer = owner.store.rows(query)
     unwanted = RowChange(RowName(b"", AUTHORS[3], 0), None, None)
-    owner.kept.change([unwanted] * MOST_LATE_CHANGES, owner.store.version)
+    owner.kept.change([unwanted] * MAX_BUFFERED_CHANGES, owner.store.version)
     owner.put(make_block(AUTHORS[0], NOW))
     owner.take(query, answer)
     owner.read()

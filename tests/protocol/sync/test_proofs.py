@@ -7,7 +7,7 @@ import pytest
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import Agreement
-from pkn_protocol.sync.facts import Circle, Horizon, Meeting
+from pkn_protocol.sync.facts import Circle, ConnectionInfo, Horizon
 from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import author_id, device_of
@@ -18,7 +18,7 @@ CIRCLES = {SHARED.tag: Circle(SHARED, ANN), ALONE.tag: Circle(ALONE, ANN, frozen
 
 
 def meeting(author: AuthorId, *, outbound: bool) -> Agreement:
-    return Agreement(Meeting(device_of(author), author, outbound, b"t" * 32, PairKey(b"p" * 32), b""))
+    return Agreement(ConnectionInfo(device_of(author), author, outbound, b"t" * 32, PairKey(b"p" * 32), b""))
 
 
 def test_a_circle_of_one_is_proven_between_its_two_people_and_not_shown_to_others() -> None:

@@ -15,20 +15,20 @@ from pkn_protocol.records.circles import EpochKey, membership_proof
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid, short_id
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.deadlines import Deadlines
-from pkn_protocol.sync.download import MOST_UNSTORED
+from pkn_protocol.sync.download import MAX_UNSTORED_RECORDS
 from pkn_protocol.sync.facts import (
     Circle,
     ConnectionId,
+    ConnectionInfo,
     Horizon,
-    Meeting,
     Progress,
     RecordFacts,
     RowsRead,
     Stored,
 )
 from pkn_protocol.sync.node import SyncNode
-from pkn_protocol.sync.session import MOST_ASKED
-from pkn_protocol.sync.spreading import How, Neighbours, Spread, Spreading
+from pkn_protocol.sync.session import MAX_PENDING_JOBS
+from pkn_protocol.sync.spreading import ArrivalMode, Neighbours, Spread, Spreading
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.flooding import Flooding
 from tests.protocol.sync.world import Node, World
@@ -46,17 +46,17 @@ class Noting(Flooding):
         super().__init__()
         self.joins: list[ConnectionId] = []
         self.is_settled: list[Cid] = []
-        self.is_fresh: list[tuple[Cid, How]] = []
+        self.is_fresh: list[tuple[Cid, ArrivalMode]] = []
 
     def attach(self, neighbours: Neighbours) -> None:
         self.neighbours = neighbours
 
-    def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
+    def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
         self.joins.append(conn)
         return super().joined(conn, meeting, now)
 
     def fresh(
-        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
+        self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
         self.is_fresh += [(record.id, how) for record in records]
         return super().fresh(records, source, how, now)
@@ -73,7 +73,7 @@ class Owner:
         self.spreading = Noting()
         self.node = SyncNode(Horizon(ME, {ME: 0, BEN: 1}), {}, spreading=spreading or self.spreading)
         self.effects: list[e.Effect] = []
-        meeting = Meeting(DeviceId(b"d" * 32), BEN, outbound, b"t" * 32, PAIR, BLOCK)
+        meeting = ConnectionInfo(DeviceId(b"d" * 32), BEN, outbound, b"t" * 32, PAIR, BLOCK)
         self.do(self.node.connected(1, meeting, NOW))
 
     def do(self, effects: list[e.Effect]) -> None:
@@ -130,14 +130,14 @@ def test_pushed_records_of_friends_are_passed_on_and_the_others_are_settled() ->
     assert batch.blocks == (b"1", b"2", b"3", b"4")
     known, refused = dag_cbor_cid(b"3"), dag_cbor_cid(b"4")
     owner.answer(batch, Stored((facts(b"1"), facts(b"2", EVE)), (known,), {"full": (refused,)}))
-    assert owner.spreading.is_fresh == [(dag_cbor_cid(b"1"), How.PUSHED)]
+    assert owner.spreading.is_fresh == [(dag_cbor_cid(b"1"), ArrivalMode.PUSHED)]
     assert owner.spreading.is_settled == [dag_cbor_cid(b"2"), known, refused]
 
 
 def test_a_peer_whose_pushes_wait_for_the_disk_is_not_read_from() -> None:
     owner = Owner()
     owner.meet()
-    blocks = [b"%d" % number for number in range(MOST_UNSTORED + 1)]
+    blocks = [b"%d" % number for number in range(MAX_UNSTORED_RECORDS + 1)]
     owner.push(*blocks[:-1])
     assert not owner.node.is_full(1)
     owner.push(blocks[-1])
@@ -156,7 +156,7 @@ def test_a_peer_whose_messages_wait_for_the_store_is_not_read_from(
     message: m.Message, answer: e.Answer
 ) -> None:
     owner = Owner()
-    for _ in range(MOST_ASKED - 1):
+    for _ in range(MAX_PENDING_JOBS - 1):
         owner.hear(message)
     assert not owner.node.is_full(1)
     owner.hear(message)
@@ -206,7 +206,7 @@ def test_records_are_passed_on_even_if_who_brought_them_is_gone() -> None:
     [batch] = owner.take(e.StoreBatch)
     owner.do(owner.node.disconnected(1, NOW))
     owner.answer(batch, Stored((facts(b"1"),)))
-    assert owner.spreading.is_fresh == [(dag_cbor_cid(b"1"), How.FETCHED)]
+    assert owner.spreading.is_fresh == [(dag_cbor_cid(b"1"), ArrivalMode.FETCHED)]
 
 
 def test_a_peer_that_tells_no_want_is_left() -> None:
@@ -288,7 +288,7 @@ def test_only_the_last_reply_ends_a_request_and_names_what_is_missing() -> None:
     owner, missing = Owner(), (dag_cbor_cid(b"gone"),)
     owner.do(owner.node.requested(1, 7, m.Fetch(missing), NOW))
     [read] = owner.take(e.ReadRecords)
-    owner.answer(read, e.RecordsRead([b"x"] * (m.MOST_FETCHED + 1), missing))
+    owner.answer(read, e.RecordsRead([b"x"] * (m.MAX_FETCHED_RECORDS + 1), missing))
     replies = [reply.records for reply in owner.take(e.Reply)]
     assert [(one.more, one.missing) for one in replies] == [(True, ()), (False, missing)]
 

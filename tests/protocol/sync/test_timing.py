@@ -11,13 +11,13 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.reconciliation.compare import Ended
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.ids import dag_cbor_cid
-from pkn_protocol.sync.agreement import MOST_REFUSED, Agreement
+from pkn_protocol.sync.agreement import MAX_REFUSED_RECORDS, Agreement
 from pkn_protocol.sync.comparisons import (
     BURST,
     COMPARE_EVERY_MS,
-    LEAST_INTERVAL_MS,
-    MOST_AT_DISTANCE_MS,
-    MOST_HELD,
+    MAX_INSTANT_SKEW_MS,
+    MAX_QUEUED_MESSAGES,
+    MIN_INTERVAL_MS,
     ONE_IN_MS,
     PATIENCE_MS,
 )
@@ -58,14 +58,14 @@ def test_who_is_in_step_compares_again_after_the_interval() -> None:
     assert side.compares(NOW + COMPARE_EVERY_MS) == 3
     side.hears(m.Same(3), NOW + COMPARE_EVERY_MS)
     side.comparisons.set_due()
-    assert side.compares(NOW + COMPARE_EVERY_MS + LEAST_INTERVAL_MS - 1) is None
-    assert side.compares(NOW + COMPARE_EVERY_MS + LEAST_INTERVAL_MS) == 5
+    assert side.compares(NOW + COMPARE_EVERY_MS + MIN_INTERVAL_MS - 1) is None
+    assert side.compares(NOW + COMPARE_EVERY_MS + MIN_INTERVAL_MS) == 5
 
 
 def test_a_stale_comparison_is_tried_again_later_each_time_and_the_second_one_means_a_loss() -> None:
     side = begun()
     now = NOW
-    for number, wait in ((1, LEAST_INTERVAL_MS), (3, 2 * LEAST_INTERVAL_MS), (5, 4 * LEAST_INTERVAL_MS)):
+    for number, wait in ((1, MIN_INTERVAL_MS), (3, 2 * MIN_INTERVAL_MS), (5, 4 * MIN_INTERVAL_MS)):
         assert side.comparisons.want_was_lost is (number > 3)
         side.hears(m.Stale(number), now)
         assert side.compares(now + wait - 1) is None
@@ -83,8 +83,8 @@ def compare(number: int = 2, *, at: int = 0, mine: int = 1, yours: int = 1) -> m
         (compare(), False),
         (compare(mine=2), True),
         (compare(yours=2), True),
-        (compare(at=MOST_AT_DISTANCE_MS + 1), False),
-        (compare(at=-MOST_AT_DISTANCE_MS - 1), False),
+        (compare(at=MAX_INSTANT_SKEW_MS + 1), False),
+        (compare(at=-MAX_INSTANT_SKEW_MS - 1), False),
     ],
 )
 def test_a_comparison_is_stale_over_other_wants_and_at_no_time(asked: m.Compare, stale: bool) -> None:
@@ -111,7 +111,9 @@ def test_both_have_to_say_all_that_they_want_before_anything_is_compared() -> No
 
 def test_a_peer_refuses_as_many_records_as_are_allowed() -> None:
     agreement = Agreement(MEETING)
-    places = {dag_cbor_cid(b"%d" % number): RowName(b"", ANN, number % 512) for number in range(MOST_REFUSED)}
+    places = {
+        dag_cbor_cid(b"%d" % number): RowName(b"", ANN, number % 512) for number in range(MAX_REFUSED_RECORDS)
+    }
     agreement.refuse(places)
     agreement.refuse(places)
     with pytest.raises(ChannelError):
@@ -127,7 +129,9 @@ def test_eight_times_as_many_refusals_cost_about_eight_times_as_much() -> None:
             agreement.refuse(place)
         return process_time() - begun
 
-    few, many = (min(seconds(count) for _ in range(5)) for count in (MOST_REFUSED // 8, MOST_REFUSED))
+    few, many = (
+        min(seconds(count) for _ in range(5)) for count in (MAX_REFUSED_RECORDS // 8, MAX_REFUSED_RECORDS)
+    )
     # A copy of the set for each refusal makes it 64 times as much and more.
     assert many < 24 * few
 
@@ -135,9 +139,9 @@ def test_eight_times_as_many_refusals_cost_about_eight_times_as_much() -> None:
 def test_a_clock_that_is_set_back_makes_a_comparison_due() -> None:
     side = begun()
     side.hears(m.Same(1), NOW)
-    assert side.compares(NOW + LEAST_INTERVAL_MS) is None
+    assert side.compares(NOW + MIN_INTERVAL_MS) is None
     side.said(NOW - 1)
-    assert side.compares(NOW + LEAST_INTERVAL_MS) == 3
+    assert side.compares(NOW + MIN_INTERVAL_MS) == 3
 
 
 def test_after_a_burst_the_next_comparison_begins_when_it_is_allowed() -> None:
@@ -148,7 +152,7 @@ def test_after_a_burst_the_next_comparison_begins_when_it_is_allowed() -> None:
         number = side.compares(now)
         assert number is not None
         side.hears(m.Same(number), now)
-        now += LEAST_INTERVAL_MS
+        now += MIN_INTERVAL_MS
     side.comparisons.set_due()
     assert side.compares(now) is None
     assert side.comparisons.deadline() == NOW + 2 * ONE_IN_MS
@@ -167,7 +171,7 @@ def test_after_a_burst_the_next_comparison_is_answered_when_it_is_allowed() -> N
 def test_a_peer_whose_comparison_waits_for_the_store_is_not_read_from() -> None:
     comparisons = begun().comparisons
     comparisons.receive(compare(), NOW)
-    for _ in range(MOST_HELD):
+    for _ in range(MAX_QUEUED_MESSAGES):
         assert not comparisons.is_full
         comparisons.receive(m.MoreRows(2, 1), NOW)
     assert comparisons.is_full

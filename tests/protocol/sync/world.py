@@ -24,8 +24,8 @@ from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import (
     Circles,
     ConnectionId,
+    ConnectionInfo,
     Horizon,
-    Meeting,
     RecordFacts,
     RowChange,
     RowName,
@@ -439,7 +439,7 @@ class World:
         for side, far, outbound in ((ours, theirs, True), (theirs, ours, False)):
             side.node.connections[side.id] = side
             peer = far.node.author
-            meeting = Meeting(device_of(peer), peer, outbound, transcript, pair, device_block(peer))
+            meeting = ConnectionInfo(device_of(peer), peer, outbound, transcript, pair, device_block(peer))
             side.node.do(side.node.machine.connected(side.id, meeting, side.node.now))
         return ours, theirs
 

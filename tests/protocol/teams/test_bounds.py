@@ -13,8 +13,14 @@ from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Unknown
 from pkn_protocol.teams.changes import KIND, Act, Add, Former, Key, Link, OldEpoch, Remove, verified_changes
-from pkn_protocol.teams.log import MOST_BROUGHT, MOST_GUESTS, MOST_PLAIN, ChangeLog, NotEntitled
-from pkn_protocol.teams.team import MOST_RETURNS, Team
+from pkn_protocol.teams.log import (
+    MAX_LINK_GUESTS,
+    MAX_PLAIN_CHANGES,
+    MAX_PLAIN_PER_SENDER,
+    ChangeLog,
+    NotEntitled,
+)
+from pkn_protocol.teams.team import MAX_RETURNS, Team
 from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, device_block, founded, lost, signed
 
 A, B, C, D, E, F = PEOPLE.values()
@@ -30,7 +36,9 @@ def brought(log: ChangeLog, other: ChangeLog, device: str) -> ChangeLog:
 @pytest.mark.slow
 def test_a_flood_that_others_bring_leaves_room_for_the_admins() -> None:
     start = signed(founded(), "A", Add(E))
-    forks = [signed(start, "D", Key(number.to_bytes(32))).changes[-1] for number in range(MOST_PLAIN + 1)]
+    forks = [
+        signed(start, "D", Key(number.to_bytes(32))).changes[-1] for number in range(MAX_PLAIN_CHANGES + 1)
+    ]
     assert brought(start, start.extended(forks), "E") is start
     admin, member = (brought(start, start.extended(part), "E") for part in (forks[1:], forks[:-1]))
     assert brought(admin, member, "E") is admin
@@ -41,7 +49,7 @@ def test_a_flood_that_others_bring_leaves_room_for_the_admins() -> None:
 
 
 def test_a_member_makes_no_key_that_the_others_would_refuse() -> None:
-    log = signed(founded(), "D", *[KEY] * MOST_BROUGHT)
+    log = signed(founded(), "D", *[KEY] * MAX_PLAIN_PER_SENDER)
     assert brought(founded(), log, "D").heads == log.heads
     with pytest.raises(NotEntitled, match="only an admin"):
         signed(log, "D", KEY)
@@ -52,11 +60,13 @@ def test_a_member_makes_no_key_that_the_others_would_refuse() -> None:
 @pytest.mark.slow
 def test_coming_and_going_ends() -> None:
     log = signed(founded(), "A", Remove(D, quit=True), Link(bytes(32), 9))
-    for _ in range(MOST_RETURNS):
+    for _ in range(MAX_RETURNS):
         assert D in Team(log, {}).leavers
         log = signed(log, "A", Add(D), Remove(D, quit=True))
     assert not Team(log, {}).leavers
-    log = signed(log, "A", *(Add(AuthorId(one.to_bytes(32))) for one in range(MOST_RETURNS + 1, MOST_GUESTS)))
+    log = signed(
+        log, "A", *(Add(AuthorId(one.to_bytes(32))) for one in range(MAX_RETURNS + 1, MAX_LINK_GUESTS))
+    )
     assert Team(log, {}).open_links(0)
     assert not Team(signed(log, "A", Add(E)), {}).open_links(0)
 

@@ -10,7 +10,7 @@ from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.teams.changes import Act, Add, Key, Link, Remove, sign_change, verified_changes
-from pkn_protocol.teams.log import MOST_BROUGHT, ChangeLog, NotEntitled
+from pkn_protocol.teams.log import MAX_PLAIN_PER_SENDER, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
 from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, STORIES, device_block, founded, lost, played, signed
 
@@ -86,7 +86,9 @@ def test_keys_and_links_end(act: Act, key_lasts: bool, link_lasts: bool) -> None
 
 def test_many_heads_are_merged_and_a_flood_is_refused() -> None:
     start = founded()
-    forks = [signed(start, "D", Key(number.to_bytes(32))).changes[-1] for number in range(MOST_BROUGHT + 1)]
+    forks = [
+        signed(start, "D", Key(number.to_bytes(32))).changes[-1] for number in range(MAX_PLAIN_PER_SENDER + 1)
+    ]
     log = start.extended(forks)
     assert brought(start, log, "D") is start
     assert len(signed(brought(start, log, "B"), "A", KEY).heads) == 1

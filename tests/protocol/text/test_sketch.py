@@ -13,9 +13,9 @@ from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import (
     CLASS_FREQUENCY,
     FIRST_STEMS,
-    LEAST_COUNT,
-    MOST_BYTES,
-    MOST_STEMS,
+    MAX_BYTES,
+    MAX_STEMS,
+    MIN_COUNT,
     BadSketch,
     Sketch,
     agrees_with_text,
@@ -45,8 +45,8 @@ def test_what_went_in_comes_out(stems: list[int]) -> None:
     assert sketch.analyser == ANALYSER
     assert sketch.classes.keys() == counts.keys()
     for stem, kind in sketch.classes.items():
-        assert LEAST_COUNT[kind] <= counts[stem]
-        assert kind == 3 or counts[stem] < LEAST_COUNT[kind + 1]
+        assert MIN_COUNT[kind] <= counts[stem]
+        assert kind == 3 or counts[stem] < MIN_COUNT[kind + 1]
     assert sketch.length <= len(stems) <= max(sketch.length, sketch.length * 17 // 16)
 
 
@@ -79,21 +79,21 @@ def test_any_bytes_are_a_sketch_or_are_refused(blob: bytes) -> None:
 
 
 def _encoded_again(sketch: Sketch) -> bytes:
-    return reference_sketch(sketch.length, {stem: LEAST_COUNT[kind] for stem, kind in sketch.classes.items()})
+    return reference_sketch(sketch.length, {stem: MIN_COUNT[kind] for stem, kind in sketch.classes.items()})
 
 
 def test_the_size_is_below_three_bytes_a_stem() -> None:
-    stems = [number * 2654435761 % 2**24 for number in range(MOST_STEMS)]
+    stems = [number * 2654435761 % 2**24 for number in range(MAX_STEMS)]
     assert 2.0 * 1024 < len(make_sketch(stems)) < 2.4 * 1024
     assert len(make_sketch(stems[:60])) < 2.9 * 60
 
 
 def test_no_sketch_is_longer_than_the_limit() -> None:
     # As many unary bits as the gaps can have.
-    stems = [*range(MOST_STEMS - 1), 2**24 - 1]
-    assert len(make_sketch(stems)) <= MOST_BYTES
+    stems = [*range(MAX_STEMS - 1), 2**24 - 1]
+    assert len(make_sketch(stems)) <= MAX_BYTES
     with pytest.raises(BadSketch, match="at most"):
-        decode_sketch(make_sketch(stems) + bytes(MOST_BYTES))
+        decode_sketch(make_sketch(stems) + bytes(MAX_BYTES))
 
 
 def test_a_long_text_keeps_its_first_stems_and_the_most_frequent_ones() -> None:
@@ -101,15 +101,15 @@ def test_a_long_text_keeps_its_first_stems_and_the_most_frequent_ones() -> None:
     once = list(range(1_000, 6_000))
     often = list(range(100_000, 100_900)) * 3
     sketch = decode_sketch(make_sketch(title + once + often))
-    kept_once = MOST_STEMS - FIRST_STEMS - 900
+    kept_once = MAX_STEMS - FIRST_STEMS - 900
     assert set(sketch.classes) == {*title, *often, *once[:kept_once]}
     assert sketch.length == length_of_code(length_code(len(title + once + often)))
 
 
 def test_classes_count_as_frequencies_that_they_can_stand_for() -> None:
     for kind, frequency in enumerate(CLASS_FREQUENCY):
-        assert frequency >= LEAST_COUNT[kind]
-        assert kind == 3 or frequency < LEAST_COUNT[kind + 1]
+        assert frequency >= MIN_COUNT[kind]
+        assert kind == 3 or frequency < MIN_COUNT[kind + 1]
 
 
 @given(st.integers(0, 2**40))
@@ -181,7 +181,7 @@ def test_many_sketches_decoded_together_are_as_one_by_one(many: list[list[int]],
 @pytest.mark.slow
 def test_the_longest_sketches_and_empty_ones_among_many_are_read_too() -> None:
     many = (
-        [make_sketch(list(range(0, 16 * MOST_STEMS, 16)))] * 2
+        [make_sketch(list(range(0, 16 * MAX_STEMS, 16)))] * 2
         + [make_sketch([])]
         + [make_sketch([5, 5, 9])] * 60
     )
@@ -196,7 +196,7 @@ def test_sketches_made_together_are_those_made_alone(texts: list[list[int]]) -> 
 
 
 def test_texts_of_any_size_are_made_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sketch_making, "MOST_TOGETHER", 5000)
+    monkeypatch.setattr(sketch_making, "MAX_BATCH_STEMS", 5000)
     stray = [[2**24 - 1], [0], [], list(range(0, 2**24, 2**24 // 40)), [2**24 - 1, *range(600)]]
     texts = [[*range(at, at + count)] for at, count in ((7, 3000), (0, 1024), (50, 1025), (9, 1))] + stray
     texts += [[5] * repeated for repeated in range(8)]

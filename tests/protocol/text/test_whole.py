@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.text.analysis import analyse, query_stems, stem_hash
-from pkn_protocol.text.forms import TOLD_APART, exact_name
+from pkn_protocol.text.forms import AMBIGUOUS_WORDS, exact_name
 from pkn_protocol.text.whole import both_stems, whole_stems, whole_words
 
 
@@ -45,7 +45,7 @@ def test_names_with_signs_have_stems_of_their_own() -> None:
 def test_everything_that_a_sketch_has_is_in_the_whole_text(text: str, lang: str) -> None:
     analysed, whole = both_stems(text, lang)
     assert analysed == analyse(text, lang)
-    apart = {stem_hash(word) for word in TOLD_APART}
+    apart = {stem_hash(word) for word in AMBIGUOUS_WORDS}
     assert set(analysed) - apart <= set(whole)
     marked = {stem for word in whole_words(text, lang, set(whole)) for stem in word.stems}
     assert marked == set(whole)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.trust.vouches import standing_vouches
 from tests.support.vouches import NOW, author, vouch
 
@@ -15,8 +15,8 @@ STANDS = {author("anna"): {author("bruno")}}
     ("time", "expires", "stands"),
     [
         (NOW, None, True),
-        (NOW + MOST_AHEAD_MS, None, True),
-        (NOW + MOST_AHEAD_MS + 1, None, False),
+        (NOW + MAX_AHEAD_MS, None, True),
+        (NOW + MAX_AHEAD_MS + 1, None, False),
         (NOW, NOW + 1, True),
         (NOW, NOW, False),
     ],

@@ -57,7 +57,7 @@ from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.reading.shelf import TEMPLATES
 
-_MOST_KEPT = 1_000
+_MAX_REMEMBERED_BASES = 1_000
 _Written = TypeVar("_Written", items.Published, remarks.Remark)
 
 
@@ -69,7 +69,7 @@ class EditBases:
     """
 
     def __init__(self) -> None:
-        self._shown: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MOST_KEPT)
+        self._shown: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MAX_REMEMBERED_BASES)
 
     def note(self, detail: ItemDetail) -> None:
         self._shown.pop(detail.id, None)
@@ -268,10 +268,10 @@ def _finding(router: Router, to: Services) -> None:
     bind(items.TAGS, lambda asked: to.library.items.tags(author=asked.author, limit=asked.limit))
     bind(titles.TITLES, to.library.items.titles)
     bind(query.QUERY, to.finding.queries.query)
-    router.bind_any(discovering.WHO, to.finding.discovering.who, whole=False)
-    router.bind_any(discovering.SOLVED_LIKE, to.finding.discovering.solved_like, whole=False)
+    router.bind_any(discovering.WHO, to.finding.expert_search.who, whole=False)
+    router.bind_any(discovering.SOLVED_LIKE, to.finding.expert_search.solved_like, whole=False)
     bind(meaning.OFFER_MODEL, to.finding.model_offers.take)
-    bind(discovering.RELATED, lambda ref, asked: to.finding.discovering.related(ref, limit=asked.limit))
+    bind(discovering.RELATED, lambda ref, asked: to.finding.expert_search.related(ref, limit=asked.limit))
     bind(
         news.NEWS,
         lambda asked: to.finding.news.news(

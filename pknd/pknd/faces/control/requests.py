@@ -11,7 +11,7 @@ from aiohttp import web
 
 from pkn_protocol.control.codec import BadShape, Json, from_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.feeds import MOST_ITEMS, AddFeedRequest, ExportFeedRequest, FeedChoice, Podcast
+from pkn_protocol.control.feeds import MAX_ITEMS, AddFeedRequest, ExportFeedRequest, FeedChoice, Podcast
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.news import SeenRequest
 from pkn_protocol.control.pages import CutRequest
@@ -182,8 +182,8 @@ def _check(body: Any) -> None:
             _refuse("use the upto of the news that were shown")
         case AddFeedRequest() if (body.address is None) == (body.path is None):
             _refuse("give either an address or a path")
-        case FeedChoice() if not 1 <= body.limit <= MOST_ITEMS:
-            _refuse(f"a feed has 1 to {MOST_ITEMS:,} items", "change the limit")
+        case FeedChoice() if not 1 <= body.limit <= MAX_ITEMS:
+            _refuse(f"a feed has 1 to {MAX_ITEMS:,} items", "change the limit")
         case FeedChoice(podcast=Podcast() as podcast):
             _check_podcast(podcast)
         case ExportFeedRequest():

@@ -19,7 +19,7 @@ from pkn_protocol import amounts
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
+from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -70,8 +70,8 @@ SHOWN_TOPICS = (Topic.COMMITS, Topic.WRITING)
 ON_PHONE = web.AppKey("on_phone", bool)
 IN_PLACE = "Pkn-View"
 """The header with which static/workplace/navigation.js fetches the view that a link leads to."""
-_MOST_DIGITS = 9
-_MOST_OFFERS = 16
+_MAX_DIGITS = 9
+_MAX_OPENED_INVITATIONS = 16
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
@@ -231,7 +231,7 @@ class Face:
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
         self.pending = PendingFiles(random_bytes)
-        self.offers: FIFOCache[str, str] = FIFOCache(_MOST_OFFERS)
+        self.offers: FIFOCache[str, str] = FIFOCache(_MAX_OPENED_INVITATIONS)
         """The texts of invitation files that were opened."""
         self._saved: dict[str, dict[str, Any]] = {}
         self._near: tuple[int, Near] | None = None
@@ -282,7 +282,7 @@ class Face:
             "pairs": self.pairs,
             "only_in_teams": self.only_in_teams,
             "old_trust": services.status.old_trust,
-            "most_uploaded": MOST_COPIED_BYTES,
+            "most_uploaded": MAX_COPIED_BYTES,
         }
 
     def prepare(self) -> None:
@@ -451,7 +451,7 @@ def field(fields: Mapping[str, Any], name: str) -> str:
 
 def number(query: Mapping[str, str], name: str) -> int:
     """Read a count from an address; 0 for anything else."""
-    given = query.get(name, "")[:_MOST_DIGITS]
+    given = query.get(name, "")[:_MAX_DIGITS]
     return int(given) if given.isdecimal() else 0
 
 

@@ -13,7 +13,7 @@ HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
 """A browser that is slow to start still gets in."""
-_MOST_INVITATIONS = 16
+_MAX_INVITATIONS = 16
 _TOKEN_BYTES = 16
 
 
@@ -30,7 +30,7 @@ class Gate:
         self._secret = secret
         self._random = random_bytes
         self._monotonic = monotonic
-        self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MOST_INVITATIONS)
+        self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_INVITATIONS)
 
     def invite(self, target: str = "/") -> str:
         """Make an invitation: the last part of an address that opens once, and leads to `target`."""

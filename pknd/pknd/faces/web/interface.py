@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.invitations.text import MOST_READ
+from pkn_protocol.invitations.text import MAX_READ
 from pknd.base import log
 from pknd.faces.control.acts import Acts
 from pknd.faces.services import Services
@@ -53,7 +53,7 @@ class WebInterface:
     async def offer(self, invitation: str) -> str:
         """Return such an address for the form that joins. Addresses are logged, so it lacks the secret."""
         key = self._env.random_bytes(8).hex()
-        (await self.start()).offers[key] = invitation[:MOST_READ]
+        (await self.start()).offers[key] = invitation[:MAX_READ]
         return await self.open(f"/join?offer={key}")
 
     async def was_opened(self) -> bool:

@@ -21,7 +21,7 @@ from pknd.faces.web.common.large_files import form_start
 from pknd.faces.web.face import COOKIE, SHOWN, TOKEN_FIELD, WARNINGS, Face, digest, go_to, own_address
 
 _TICKET = "outcome"
-_MOST_FORMS = 64
+_MAX_FORMS = 64
 _KEPT_MS = 3600_000
 _VIEW_SECONDS = 60
 """A view may have recovery words or erased ones, so it does not stay in memory."""
@@ -56,8 +56,8 @@ async def _sent_values(request: web.Request) -> tuple[str, object]:
 class SentForms:
     def __init__(self, face: Face, acts: Acts) -> None:
         self._face, self._acts = face, acts
-        self._outcomes = TTLCache[str, _Outcome, int](_MOST_FORMS, _KEPT_MS, face.now)
-        self._tickets = TTLCache[tuple[str, str], _Outcome, int](_MOST_FORMS, _KEPT_MS, face.now)
+        self._outcomes = TTLCache[str, _Outcome, int](_MAX_FORMS, _KEPT_MS, face.now)
+        self._tickets = TTLCache[tuple[str, str], _Outcome, int](_MAX_FORMS, _KEPT_MS, face.now)
 
     @web.middleware
     async def once(self, request: web.Request, handler: Handler) -> web.StreamResponse:

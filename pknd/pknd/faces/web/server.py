@@ -9,7 +9,7 @@ from aiohttp.typedefs import Middleware
 from cachetools import LRUCache
 
 from pkn_protocol.control.errors import http_status
-from pkn_protocol.control.items import MOST_COPIED_BYTES
+from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.acts import Acts
@@ -44,7 +44,7 @@ from pknd.faces.web.teams import circles, collections, folders, invitations, mai
 
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
-_FORM_BYTES = MOST_COPIED_BYTES
+_FORM_BYTES = MAX_COPIED_BYTES
 _OPEN = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
 _OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
@@ -146,7 +146,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
         opening_results(face.finding.copies),
     ]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
-    made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)
+    made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MAX_BROWSERS)
     made.cleanup_ctx.append(folders.keep_runs)
     made.on_response_prepare.append(_with_headers)
     made.router.add_get("/static/{name:.+}", static_files.send)

@@ -27,16 +27,16 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import bytes_used, is_complete
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, decoded, get
+from pknd.storage.store.records.lookup import StoredRecord, decoded, get
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _ERRANDS_AN_HOUR = 3600
 """Requests of one person that this machine passes on. A page with its pictures may take dozens."""
-_MOST_ASKERS = 1024
-_MOST_LINKED = 128
-_MOST_BLOCKS = 512
+_MAX_ASKERS = 1024
+_MAX_LINKED_ITEMS = 128
+_MAX_REPLY_BLOCKS = 512
 
 
 class GoBetween:
@@ -55,7 +55,7 @@ class GoBetween:
         """The hits of the queries that this machine has forwarded."""
         self._env, self._people, self._sync = env, people, sync
         self._fetcher, self._copies, self._charge = fetcher, copies, charge
-        self._errands = LRUCache[AuthorId, Bucket](_MOST_ASKERS)
+        self._errands = LRUCache[AuthorId, Bucket](_MAX_ASKERS)
 
     async def give(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
         asker = connection.peer.author
@@ -125,7 +125,7 @@ class GoBetween:
             1, now
         )
 
-    async def _carry(self, asker: AuthorId, held: Held, onward: m.Through) -> str:
+    async def _carry(self, asker: AuthorId, held: StoredRecord, onward: m.Through) -> str:
         """Fetch a content for a peer, and return the value of `lacks`."""
         payload = body_of(held.record).payload if held.record.is_item else None
         if payload is None or await self._env.store.read(lambda db: is_complete(db, held.rowid)):
@@ -170,17 +170,21 @@ class GoBetween:
         for record in records:
             if record.id in heads:
                 links += linked_ids(db, record)
-            elif isinstance(record.body, Comment) and "[[" in record.body.text and len(links) < _MOST_LINKED:
+            elif (
+                isinstance(record.body, Comment)
+                and "[[" in record.body.text
+                and len(links) < _MAX_LINKED_ITEMS
+            ):
                 links += comment_targets(db, records[0], record.author, record.body.text)[0].values()
         others = [other for other in dict.fromkeys(links) if other != item]
-        linked = [record for other in others[:_MOST_LINKED] for record in self._given(db, asker, other)]
+        linked = [record for other in others[:_MAX_LINKED_ITEMS] for record in self._given(db, asker, other)]
         blocks, authors = list[bytes](), set[AuthorId]()
         for record in records + sorted(linked, key=lambda one: one.kind != "file"):
             if record.author not in authors:
                 authors.add(record.author)
                 blocks += author_blocks(db, record.author, named=asker in self._people.view.neighbours)
             blocks.append(record.block)
-        fitting = sum(size <= m.MOST_RECORD_BYTES for size in accumulate(map(len, blocks[:_MOST_BLOCKS])))
+        fitting = sum(size <= m.MAX_RECORD_BYTES for size in accumulate(map(len, blocks[:_MAX_REPLY_BLOCKS])))
         copy = copy_of(db, item)
         age = max(0, self._env.now() - copy.confirmed) if copy else 0
         return m.Records(tuple(blocks[:fitting]), age_ms=age, whole=through.whole)

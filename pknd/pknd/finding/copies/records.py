@@ -11,7 +11,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_protocol.control.verdicts import MARK_TEXTS
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import LEADS_BYTES
@@ -23,7 +23,7 @@ from pknd.storage.store.records.audience_changes import notice_of
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.floors import without_floors
-from pknd.storage.store.records.lookup import Held, current, decoded, travelling, versions
+from pknd.storage.store.records.lookup import StoredRecord, current, decoded, travelling, versions
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.records.supplied import (
@@ -40,10 +40,10 @@ from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _PUBLIC = "SELECT block FROM record WHERE +wire AND +scope = x'' AND"
-_MOST_OF_KIND = 32
+_MAX_RECORDS_PER_KIND = 32
 """Twice the devices that a person can have at a time."""
 _ABOUT_ITEM = ("retraction", "place")
-_MOST_HEADS, _MOST_BASES, _MOST_COMMENTS, _COMMENT_BYTES = 16, 32, 100, 64 * 1024
+_MAX_HEADS, _MAX_BASES, _MAX_COMMENTS, _COMMENT_BYTES = 16, 32, 100, 64 * 1024
 """Bounds of an item's state. They leave room for its pictures in one message."""
 _EXACT_MS = 600_000
 """A confirmation within this time is not written. Each write makes open browsers ask again."""
@@ -83,7 +83,8 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
     if lead and (lead.audience or (copy.lapsed if copy else lead.author not in authors)):
         return []
     rows = db.execute(
-        f"{_PUBLIC} item = ? AND +kind IN {_ABOUT_ITEM} ORDER BY time DESC LIMIT ?", (item, _MOST_OF_KIND)
+        f"{_PUBLIC} item = ? AND +kind IN {_ABOUT_ITEM} ORDER BY time DESC LIMIT ?",
+        (item, _MAX_RECORDS_PER_KIND),
     )
     return [*filter(None, [lead]), *(decoded(block) for (block,) in rows)]
 
@@ -96,15 +97,15 @@ def state_records(db: sqlite3.Connection, lead: Record, authors: Collection[Auth
         public = (held.record for held in held_versions(db, ids) if held.shown and not held.scope)
         return [record for record in public if record.author in authors or (copy and copy.covers(record))]
 
-    heads = given(state_of(db, item).heads)[:_MOST_HEADS]
+    heads = given(state_of(db, item).heads)[:_MAX_HEADS]
     ids, bases = [head.id for head in heads], [first for first in given([item]) if first.kind == "page"]
     if len(heads) > 1:
         history = whole_history(db, item)
         between = history.upto(ids) - history.before(history.shared([[cid] for cid in ids])) - set(ids)
-        if len(between) <= _MOST_BASES:
+        if len(between) <= _MAX_BASES:
             bases = given(history.in_order(between, history.age)[::-1]) + bases
     # Behind a gap, an old version would pass for a head.
-    followed = History(heads + bases).before(ids)
+    followed = VersionHistory(heads + bases).before(ids)
     speakers = authors if lead.kind == "question" else set(writers_of(db, item)).intersection(authors)
     rows = db.execute(
         "SELECT id, author FROM record WHERE item = ? AND kind = 'comment' AND shown AND +wire"  # noqa: S608
@@ -112,7 +113,7 @@ def state_records(db: sqlite3.Connection, lead: Record, authors: Collection[Auth
         (item,),
     )
     said = [cid for cid, author in rows if author in speakers or (copy and copy.lists(cid))]
-    comments = given(said[:_MOST_COMMENTS])
+    comments = given(said[:_MAX_COMMENTS])
     fitting = sum(size <= _COMMENT_BYTES for size in accumulate(len(comment.block) for comment in comments))
     return heads + comments[:fitting] + [base for base in bases if base.id in followed]
 
@@ -122,7 +123,7 @@ def author_blocks(db: sqlite3.Connection, author: AuthorId, *, named: bool) -> l
     rows = db.execute(
         f"{_PUBLIC} (id IN (SELECT record FROM device WHERE author = ?1 LIMIT ?2)"  # noqa: S608
         " OR rowid IN (SELECT record FROM device_retraction WHERE author = ?1 LIMIT ?2))",
-        (author, _MOST_OF_KIND),
+        (author, _MAX_RECORDS_PER_KIND),
     ).fetchall()
     profile = current(db, author, "profile") if named else None
     return [block for (block,) in rows] + ([profile.record.block] if profile and not profile.scope else [])
@@ -265,7 +266,7 @@ def _far_ids(records: Sequence[Record], view: PeopleView) -> bytes:
     return b"".join(sorted({record.id for record in records if record.author not in view.near}))
 
 
-def _supplied(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Held]:
+def _supplied(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[StoredRecord]:
     return [held for held in supplied_records(db, item) if held.record.author not in view.neighbours]
 
 
@@ -275,7 +276,7 @@ def _is_ended(records: Sequence[Record], item: Cid) -> bool:
     return any(one.kind == "retraction" for one in about) and not any(one.is_item for one in about)
 
 
-def _ended_records(db: sqlite3.Connection, item: Cid, source: Source, view: PeopleView) -> list[Held]:
+def _ended_records(db: sqlite3.Connection, item: Cid, source: Source, view: PeopleView) -> list[StoredRecord]:
     """List the records that go on a supplier's word. Without the first version, no owner is proven."""
     spared = (view.known - {source.supplier}) | {view.me}
     pages = [held for held in versions(db, item) if held.record.kind == "page" and not held.scope]
@@ -284,7 +285,7 @@ def _ended_records(db: sqlite3.Connection, item: Cid, source: Source, view: Peop
     return ended if source.is_trusted else []
 
 
-def _erase(db: sqlite3.Connection, records: Sequence[Held]) -> None:
+def _erase(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> None:
     if remove_records(db, [held.rowid for held in records]).records:
         erasure_needed(db, may_wait=True)
 

@@ -31,7 +31,7 @@ from pknd.finding.copies.suppliers import (
     wanted_update,
 )
 from pknd.finding.search.peers.peer_query import valid_records
-from pknd.finding.search.peers.recent_hits import RecentHits, Supply
+from pknd.finding.search.peers.recent_hits import HitSource, RecentHits
 from pknd.library.references import find_item, id_range
 from pknd.library.versions.item_text import held_versions
 from pknd.network.channel.connection import Connection
@@ -58,7 +58,7 @@ _ASLEEP_SECONDS = 45.0
 _AT_ONCE = 2
 """Requests of each kind on a connection. Queries share its eight places."""
 _ROUND_SECONDS, _ROUND_COPIES = 3600.0, 50
-_MOST_ASKED = 3
+_MAX_ASKED_PEERS = 3
 """People who are asked for one item, in turn."""
 _READING_LINKS, _REMEMBERED_LINKS, _LINK_SECONDS = 16, 4096, 600.0
 """Missing links that one reading asks for. A dead one delays no further reading for this long."""
@@ -146,11 +146,13 @@ class Copies:
                 )
                 await self._people.refresh()
 
-    async def take(self, hit: Supply) -> None:
+    async def take(self, hit: HitSource) -> None:
         source = Source(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
         await self._store(hit.record.item_id, [*hit.author_records, hit.record], source)
 
-    async def update(self, item: Cid, steps: int = m.MOST_STEPS, asker: AuthorId | None = None) -> None:
+    async def update(
+        self, item: Cid, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
+    ) -> None:
         """Ask for the present state of a held item, unless sync keeps it current."""
         if wanted := await self._env.store.read(partial(wanted_update, item=item, view=self._people.view)):
             people = tuple(person for person in wanted.people if person != asker)
@@ -164,7 +166,7 @@ class Copies:
                 await self._bring(share._replace(people=(sender,)), is_opened=True, is_patient=True)
 
     async def bring_content(
-        self, record: Record, steps: int = m.MOST_STEPS, asker: AuthorId | None = None
+        self, record: Record, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> m.Records | None:
         """Have the next peer on the way to a version's author fetch its content. None if none answers."""
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
@@ -238,7 +240,12 @@ class Copies:
                     await self._fetcher.fetch(new, CONTENT_SECONDS)
 
     async def _bring(
-        self, wanted: Wanted, steps: int = m.MOST_STEPS, *, is_opened: bool = False, is_patient: bool = False
+        self,
+        wanted: Wanted,
+        steps: int = m.MAX_THROUGH_STEPS,
+        *,
+        is_opened: bool = False,
+        is_patient: bool = False,
     ) -> None:
         """Ask people in turn for an item's state, and store the first reply that has any of it."""
         item, view = wanted.item, self._people.view
@@ -282,7 +289,7 @@ class Copies:
         found.sort(
             key=lambda link: (people.index(link.peer.author), link.peer.device != (copy and copy.device))
         )
-        return found[:_MOST_ASKED]
+        return found[:_MAX_ASKED_PEERS]
 
     def _next_peer(self, record: Record, copy: Copy | None, asker: AuthorId | None) -> Connection | None:
         """Choose the author, the supplier, a partner who named the author, or a friend who syncs them."""

@@ -21,7 +21,7 @@ _COMMENT_LINKS = (
     "FROM record JOIN named_id ON named_id.record = record.rowid WHERE kind = 'comment' AND shown"
 )
 _HELD_OR_DELETED = "SELECT 1 FROM record WHERE id = ?1 UNION ALL SELECT 1 FROM retracted WHERE item = ?1"
-_MOST_TEXTS = 200
+_MAX_TEXTS = 200
 """Texts that are read for their links, or shares for their items."""
 
 
@@ -52,7 +52,7 @@ def wanted_shares(db: sqlite3.Connection, condition: str = "1", *values: object)
         f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN} AND {condition}"  # noqa: S608
         " AND NOT EXISTS (SELECT 1 FROM record AS held WHERE held.item = record.item"
         f" AND held.kind IN ({ITEM_KIND_LIST}) AND +held.author IN near) ORDER BY time DESC LIMIT ?",
-        (*values, _MOST_TEXTS),
+        (*values, _MAX_TEXTS),
     )
     return [
         Wanted(share.item_id, share.body.about, (share.author,))
@@ -82,7 +82,7 @@ def wanted_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Wanted
     rows = db.execute(
         "SELECT block FROM link CROSS JOIN record ON record.rowid = link.record WHERE target = ?1 AND shown"  # noqa: S608
         f" UNION ALL SELECT block {_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
-        (item, _MOST_TEXTS),
+        (item, _MAX_TEXTS),
     )
     return Wanted(item, item, _suppliers(db, [decoded(block) for (block,) in rows], view))
 
@@ -90,7 +90,7 @@ def wanted_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Wanted
 def wanted_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[Wanted]:
     """List the missing items that an item's text and comments link."""
     heads = [held.record for held in held_versions(db, state_of(db, item).heads)]
-    rows = db.execute(f"SELECT named, id {_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MOST_TEXTS))
+    rows = db.execute(f"SELECT named, id {_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MAX_TEXTS))
     links = dict(rows.fetchall()) | {cid: head.id for head in heads for cid in body_of(head).links}
     return [
         Wanted(cid, cid, _suppliers(db, [held.record], view))

@@ -52,12 +52,12 @@ from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
 from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.fields import STATUS_MARK
-from pknd.storage.store.records.lookup import Held, get, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get, get_row
 from pknd.storage.store.records.relayed import passed_on_by
 from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
-MOST_WATCHING = 64
+MAX_WATCHERS = 64
 """Maximum number of open match streams. Each needs a queue, and a check of every new record."""
 MATCHES_WAITING = 256
 """Size of each stream's queue of unread matches. Further matches are counted but dropped."""
@@ -127,7 +127,7 @@ class Gatherer:
         env: Environment,
         people: CurrentView,
         holders: Callable[[], Holders],
-        may_know: Callable[[sqlite3.Connection, Held], bool],
+        may_know: Callable[[sqlite3.Connection, StoredRecord], bool],
         matchers: Matchers,
     ) -> None:
         self._env = env
@@ -172,10 +172,10 @@ class Gatherer:
         """
         # A look that is under way knows nothing of them.
         async with self._looking:
-            if len(self._watchers) >= MOST_WATCHING:
+            if len(self._watchers) >= MAX_WATCHERS:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"{MOST_WATCHING} questions are being watched already, the maximum",
+                    f"{MAX_WATCHERS} questions are being watched already, the maximum",
                     Notice("end one of them", NextStep(Step.SAVE_WATCH)),
                 )
             self._watchers.add(watcher)
@@ -284,7 +284,7 @@ class Gatherer:
         found.awaited += items.awaited()
         return found
 
-    def _text_of(self, db: sqlite3.Connection, held: Held) -> str | None:
+    def _text_of(self, db: sqlite3.Connection, held: StoredRecord) -> str | None:
         try:
             return self._texts.of(db, held)
         except OSError as error:
@@ -356,7 +356,7 @@ def _is_enclosed(db: sqlite3.Connection, came: Came) -> bool:
     return held is not None and is_enclosed(held.record)
 
 
-def _was_told(db: sqlite3.Connection, remark: Held, me: AuthorId) -> bool:
+def _was_told(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
     """Tell whether the user has seen an earlier wording.
 
     A correction from afar is told all the same, and so is an edit that ends the user's mark "solved".
@@ -391,6 +391,6 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool =
 
 
 def _match(
-    db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders, *, confirmed: bool
+    db: sqlite3.Connection, held: StoredRecord, view: PeopleView, holders: Holders, *, confirmed: bool
 ) -> WatchMatch:
     return WatchMatch(**fields_of(summary_of(db, held, view, holders)), confirmed=confirmed)

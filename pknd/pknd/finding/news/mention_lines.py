@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from pkn_protocol.records.model import Comment, Item
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.marks import plain_prose
-from pknd.library.links.mention_names import Names
+from pknd.library.links.mention_names import MentionIndex
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 LINE_CHARS = 200
 _BEFORE_CHARS = 60
@@ -23,13 +23,15 @@ _LINES = Memo(2000)
 """By version. Home and the inbox would read and parse each whole page at every view."""
 
 
-def line_in_page(db: sqlite3.Connection, files: BlockFiles, view: PeopleView, heads: Sequence[Held]) -> str:
+def line_in_page(
+    db: sqlite3.Connection, files: BlockFiles, view: PeopleView, heads: Sequence[StoredRecord]
+) -> str:
     """Return the line from the first of these versions that has it; empty if none does."""
     return next((line for held in heads if (line := _line_in_version(db, files, view, held))), "")
 
 
-def _line_in_version(db: sqlite3.Connection, files: BlockFiles, view: PeopleView, held: Held) -> str:
-    own_name = Names(view, (), held.record.audience or "").public(view.me)
+def _line_in_version(db: sqlite3.Connection, files: BlockFiles, view: PeopleView, held: StoredRecord) -> str:
+    own_name = MentionIndex(view, (), held.record.audience or "").public(view.me)
     slot: Slot[str] = _LINES.slot((view.me, held.record.id), stamp=own_name)
     if slot.value is not None:
         return slot.value
@@ -37,11 +39,11 @@ def _line_in_version(db: sqlite3.Connection, files: BlockFiles, view: PeopleView
     return "" if text is None else slot.keep(line_in(view, held, text))
 
 
-def line_in(view: PeopleView, held: Held, text: str) -> str:
+def line_in(view: PeopleView, held: StoredRecord, text: str) -> str:
     """Return the first line of a record's text that mentions the user, without the marks of Markdown."""
     if not isinstance(body := held.record.body, Item | Comment) or view.me not in body.mentions:
         return ""
-    names = Names(view, body.mentions, held.record.audience or "").in_text(text)
+    names = MentionIndex(view, body.mentions, held.record.audience or "").in_text(text)
     if (name := next((one for one in names if one.people == (view.me,)), None)) is None:
         return ""
     end = name.start + len(name.written)

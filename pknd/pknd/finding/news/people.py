@@ -21,7 +21,7 @@ from pknd.storage.store.social.disputes import Refusal, refusals
 from pknd.storage.store.social.invitations import joined_after
 from pknd.storage.store.social.teams import arrival_of
 
-MOST_TOLD = 10
+MAX_NEW_TRUSTERS = 10
 """Limit on the reported people who newly trust the user. Any peer can claim that, with any number of keys."""
 
 
@@ -31,7 +31,7 @@ def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
         "SELECT author, min(made) AS first FROM epoch WHERE author <> ? AND circle = ?"
         " AND author NOT IN (SELECT author FROM person WHERE trust <> 'none')"
         " GROUP BY author HAVING first > ? ORDER BY first DESC LIMIT ?",
-        (view.me, TRUSTED, after, MOST_TOLD),
+        (view.me, TRUSTED, after, MAX_NEW_TRUSTERS),
     )
     return tuple(
         Truster(did_key(AuthorId(author)), view.names.get(AuthorId(author), ""), int(first))

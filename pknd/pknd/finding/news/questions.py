@@ -12,7 +12,7 @@ from pkn_protocol.control.kinds import TEXT_KINDS
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.records.recognised import kind_of
@@ -28,7 +28,7 @@ from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import Came, last_arrival
 from pknd.storage.store.news.awaited_texts import Awaited, awaited_text
 from pknd.storage.store.news.watches import SavedWatch
-from pknd.storage.store.records.lookup import Filter, Held, get_row
+from pknd.storage.store.records.lookup import Filter, StoredRecord, get_row
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.rows import select_in
 
@@ -110,7 +110,7 @@ class NewItems:
         found = self._search(watch, now) if self._docs else {}
         # The match of a saved question is shown when its time has come.
         latest = max((item.came.time for item in self._items.values()), default=now)
-        if watch.number and latest > now + MOST_AHEAD_MS:
+        if watch.number and latest > now + MAX_AHEAD_MS:
             found |= self._search(watch, latest)
         for came, indexed, earlier in self._items.values():
             if (
@@ -155,12 +155,12 @@ class NewItems:
         if not (words := split_filters(watch.query)[0]):
             return dict.fromkeys(admitted(self._db, self._docs, wanted), True)
         limit = len(self._docs) + 1
-        understood = self._matcher.interpret(words, wanted, limit, as_typed=True)
-        hits = self._matcher.match(understood, wanted, limit, rescore=False).hits
+        parsed_query = self._matcher.interpret(words, wanted, limit, as_typed=True)
+        hits = self._matcher.match(parsed_query, wanted, limit, rescore=False).hits
         return {hit.held.rowid: hit.confirmed for hit in hits}
 
 
 class _NewItem(NamedTuple):
     came: Came
-    indexed: Held
+    indexed: StoredRecord
     earlier: Awaited | None

@@ -17,7 +17,7 @@ from pknd.finding.news.addressed import ends_solution
 from pknd.library.remarks.views import comments_of, shares_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.version_list import VersionIds
 
 
@@ -34,7 +34,9 @@ class ToldRemark:
 NO_REMARK = ToldRemark()
 
 
-def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view: PeopleView) -> ToldRemark:
+def told_remark(
+    db: sqlite3.Connection, held: StoredRecord, about: Sequence[StoredRecord], view: PeopleView
+) -> ToldRemark:
     """Describe a comment, rating or share for the news. `about` lists its item's versions, newest first."""
     match held.record.body:
         case model.Comment(answered, mark=mark):
@@ -64,7 +66,7 @@ def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view:
     raise TypeError(f"a {held.record.kind} is no news")
 
 
-def _in_words(held: Held, text: str, view: PeopleView) -> Comment:
+def _in_words(held: StoredRecord, text: str, view: PeopleView) -> Comment:
     """Present a rating or share as a comment that says `text`, for clients that understand only comments."""
     record = held.record
     return Comment(cid_text(record.id), *named(view, record.author), record.time, text)

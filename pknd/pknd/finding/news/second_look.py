@@ -14,7 +14,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.embeddings import last_written
 from pknd.storage.store.news.embedded_questions import embedded_questions, make_question_news
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _RECENT_MS = 7 * DAY_MS
 _MAX_QUESTIONS = 100
@@ -30,7 +30,7 @@ class SecondLook:
         people: CurrentView,
         meaning: Meaning,
         gatherer: Gatherer,
-        may_know: Callable[[sqlite3.Connection, Held], bool],
+        may_know: Callable[[sqlite3.Connection, StoredRecord], bool],
     ) -> None:
         self._env = env
         self._people = people
@@ -57,11 +57,11 @@ class SecondLook:
                 await store.write(partial(make_question_news, question=question.record.id))
         self._checked = upto
 
-    def _unchecked(self, db: sqlite3.Connection) -> tuple[int, list[Held]]:
+    def _unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
         since = self._env.now() - _RECENT_MS
         return last_written(db), embedded_questions(db, self._checked, since=since, limit=_MAX_QUESTIONS)
 
-    def _is_news(self, db: sqlite3.Connection, question: Held) -> bool:
+    def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         view = self._people.view
         record = question.record
         is_near = record.author in view.steps or view.distance(record.author, record.audience) == 1

@@ -12,7 +12,7 @@ from itertools import groupby
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import (
     LATE,
-    MOST_WATCHES,
+    MAX_WATCHES,
     WATCH_NAME_CHARS,
     News,
     NewsLine,
@@ -65,7 +65,7 @@ from pknd.storage.store.news.unread import (
     unseen,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 from pknd.storage.store.records.places import is_blank_front
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
@@ -89,7 +89,7 @@ class NewsFeed:
         gatherer: Gatherer,
         holders: Callable[[], Holders],
         to_read: Callable[[], Awaitable[ToRead]] | None = None,
-        passing: Callable[[sqlite3.Connection, Held], Passing | None] = lambda _db, _held: None,
+        passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None] = lambda _db, _held: None,
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
     ) -> None:
         self._passing = passing
@@ -114,7 +114,7 @@ class NewsFeed:
     async def caught_up(self) -> None:
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
 
-    def summary_reader(self) -> Callable[[sqlite3.Connection, Held], ItemSummary]:
+    def summary_reader(self) -> Callable[[sqlite3.Connection, StoredRecord], ItemSummary]:
         return partial(summary_of, view=self._people.view, holders=self._holders())
 
     async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
@@ -236,10 +236,10 @@ class NewsFeed:
                     f"there is already a saved question {clean!r}",
                     Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean})),
                 )
-            if len(saved_watches(db)) >= MOST_WATCHES:
+            if len(saved_watches(db)) >= MAX_WATCHES:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"you already have {MOST_WATCHES} saved questions, the maximum",
+                    f"you already have {MAX_WATCHES} saved questions, the maximum",
                     Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
                 )
             save_watch(db, replace(question, name=clean))
@@ -439,7 +439,7 @@ def _line(
     return replace(line, plain_quote=plain_markdown(line.quote).strip())
 
 
-def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None:
+def _since(db: sqlite3.Connection, held: StoredRecord, number: int | None) -> int | None:
     """Return the version number for a news entry's diff: `number`, capped at the last version but one.
 
     Return None if there is no diff to show, as for binary files and very long texts.

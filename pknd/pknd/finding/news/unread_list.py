@@ -8,16 +8,16 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, Reason, Told, grouped, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, NewsDigest, Reason, grouped, lines_of
 from pknd.storage.store.news.changed_items import changed_since, last_change
 from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
 
-_MOST_ITEMS = 200
+_MAX_CHANGED_ITEMS = 200
 """With more changed items, one read of all news is faster."""
 _ARRANGEMENTS = 16
 
 
-class Unread:
+class UnreadNews:
     """Snapshot of the unread news. It is valid from `since` until just before `until` (ms).
 
     `change` is the database's change counter when the snapshot was taken. `sizes` counts the inbox entries in
@@ -57,7 +57,7 @@ class Unread:
         after: int = 0,
         personal: bool = False,
         counted: int = 0,
-    ) -> tuple[Told, int]:
+    ) -> tuple[NewsDigest, int]:
         """Arrange the unread news in display lines. Also return the number of entries that pass the filters.
 
         `after` skips the entries up to that number. `personal` keeps only inbox entries, such as mentions.
@@ -76,29 +76,29 @@ class Unread:
 
 
 class UnreadList:
-    """Cache of the latest `Unread` snapshot. Safe to use from any database reader thread."""
+    """Cache of the latest `UnreadNews` snapshot. Safe to use from any database reader thread."""
 
     def __init__(self) -> None:
-        self._last = Unread({}, Counter(), -1, 0, 0)
+        self._last = UnreadNews({}, Counter(), -1, 0, 0)
 
-    def read(self, db: sqlite3.Connection, now: int) -> Unread:
+    def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
         last, change = self._last, last_change(db)
         is_valid = last.since <= now < last.until and last.change <= change
         if is_valid and last.change == change:
             return last
         items = changed_since(db, last.change) if is_valid else None
-        if items is None or len(items) > _MOST_ITEMS:
+        if items is None or len(items) > _MAX_CHANGED_ITEMS:
             by_item: dict[Cid | None, list[Unseen]] = {}
             for one in unseen(db, now=now):
                 by_item.setdefault(one.piece.item, []).append(one)
-            self._last = found = Unread(
+            self._last = found = UnreadNews(
                 by_item, _sizes(by_item.values()), change, now, next_change_by_time(db, now=now)
             )
             return found
         changed: dict[Cid | None, Sequence[Unseen]] = {item: unseen(db, now=now, item=item) for item in items}
         until = min([last.until, *(next_change_by_time(db, now=now, item=item) for item in items)])
         sizes = last.sizes - _sizes(last.by_item.get(item, ()) for item in items) + _sizes(changed.values())
-        self._last = found = Unread({**last.by_item, **changed}, sizes, change, now, until)
+        self._last = found = UnreadNews({**last.by_item, **changed}, sizes, change, now, until)
         return found
 
 

@@ -26,7 +26,7 @@ from pknd.storage.store.news.watched import (
     watched_rows,
 )
 from pknd.storage.store.records.audience_changes import later_items, shown_item_of
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
@@ -91,7 +91,7 @@ class WatchedChanges:
             if is_watched(db, old) and not has_items(db, old):
                 remove_watched(db, old.key)
 
-    def _counts(self, target: Target, held: Held) -> bool:
+    def _counts(self, target: Target, held: StoredRecord) -> bool:
         """Tell whether the user was already watching `target` when the record `held` appeared.
 
         Without this check, a new device would report all the old records that it receives as news.
@@ -99,7 +99,7 @@ class WatchedChanges:
         row = self._rows.get(target)
         return row is not None and (held.received if row.is_local else held.record.time) >= row.made
 
-    def _folders(self, state: ItemState, path: str, held: Held) -> list[Target]:
+    def _folders(self, state: ItemState, path: str, held: StoredRecord) -> list[Target]:
         return [one for one in folder_targets(state, path, self._me) if self._counts(one, held)]
 
     def _event(
@@ -124,7 +124,7 @@ class WatchedChanges:
                 return MOVED_IN
         return REFILED if page and first.below is None else None
 
-    def _follow_rename(self, state: ItemState, move: FolderMove, held: Held) -> None:
+    def _follow_rename(self, state: ItemState, move: FolderMove, held: StoredRecord) -> None:
         for old in self._folders(state, move.old, held):
             if (path := move.carried(old.path)) is not None:
                 new = replace(old, path=path)
@@ -166,7 +166,7 @@ def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = Fa
     return also_trashed and db.execute(query + "trashed NOT NULL", values).fetchone() is not None
 
 
-def _since(db: sqlite3.Connection, version: Held) -> int:
+def _since(db: sqlite3.Connection, version: StoredRecord) -> int:
     if version.record.item is None:
         return 0
     parents = held_versions(db, version.record.replaces)

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.news import MOST_WATCHED, Watched, WatchedRequest
+from pkn_protocol.control.news import MAX_WATCHED, Watched, WatchedRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
@@ -200,11 +200,11 @@ def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
 
     They are not removed sooner, because a missing page may still arrive. Raises DomainError if still full.
     """
-    if len(rows := watched_rows(db)) < MOST_WATCHED:
+    if len(rows := watched_rows(db)) < MAX_WATCHED:
         return
     gone = [one for one in rows if _shown(db, view, one, now) is None]
-    if len(rows) - len(gone) >= MOST_WATCHED:
-        problem = f"you already watch {MOST_WATCHED} pages and folders, the maximum"
+    if len(rows) - len(gone) >= MAX_WATCHED:
+        problem = f"you already watch {MAX_WATCHED} pages and folders, the maximum"
         raise DomainError(ErrorCode.TOO_MANY, problem, "stop watching one, or watch their folder instead")
     for one in gone:
         remove_watched(db, one.target.key)

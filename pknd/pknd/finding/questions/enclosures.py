@@ -11,16 +11,16 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED
-from pkn_protocol.questions.thread import Contribution
+from pkn_protocol.questions.thread import ThreadEntry
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, is_enclosure, is_kept
+from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, is_enclosure, is_kept
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.finding.questions.records import own_name
 from pknd.finding.questions.snapshots import local_links, relinked
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
@@ -29,12 +29,12 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import named_item
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import Premise
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
+from pknd.library.publishing.preconditions import Precondition
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_copies
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.remarks import own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import ENCLOSED
@@ -44,7 +44,7 @@ TEXT_BYTES = 512 * 1024
 FETCH_SECONDS = 3.0
 GATHER_SECONDS = 0.5
 """An import or a first sync changes many items, and none of this is urgent."""
-_MOST_WAITING = 256
+_MAX_CACHED_PICTURE_LISTS = 256
 """Enclosures whose lists of pictures are kept while those arrive."""
 
 
@@ -62,34 +62,36 @@ def _named_pictures(text: str) -> dict[str, Cid]:
 class Enclosures:
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store, self._publisher, self._contents = env.store, publisher, contents
-        self._named = Memo(_MOST_WAITING)
+        self._named = Memo(_MAX_CACHED_PICTURE_LISTS)
 
     async def sign(
-        self, text: str, pictures: Mapping[str, Held], reader: AuthorId, answers: Cid | None = None
-    ) -> list[Made]:
+        self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, answers: Cid | None = None
+    ) -> list[SignedDraft]:
         """Sign a note for one person, and then copies of its pictures. Its comment goes on `answers`."""
         return await self._sign(text, pictures, circle_of_one(reader), Item("", answers=answers))
 
-    async def _sign(self, text: str, pictures: Mapping[str, Held], audience: str, fields: Item) -> list[Made]:
-        files: dict[str, Made] = {}
+    async def _sign(
+        self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item
+    ) -> list[SignedDraft]:
+        files: dict[str, SignedDraft] = {}
         for number, (link, held) in enumerate(pictures.items(), 1):
             media_type, data = await self.content(held)
             # The file's own name may tell more than the picture does.
             name = f"picture-{number}{suffix_for(media_type)}"
-            picture = Captured(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
+            picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
             [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
 
         def draft() -> UnsignedVersion:
             words = relinked(text, {link: cid_text(file.record.id) for link, file in files.items()})
             title, data = leading_heading(words)[1] or "A note", words.encode()
-            note = Captured(
+            note = ParsedContent(
                 ItemKind.NOTE, title, MARKDOWN, words, data=data, size=len(data), links=links_of(words)
             )
-            return UnsignedVersion(note, audience, fields=fields, is_by_others=True).stating(onward=True)
+            return UnsignedVersion(note, audience, fields=fields, is_by_others=True).with_fields(onward=True)
 
         return [*await self._publisher.sign([await asyncio.to_thread(draft)]), *files.values()]
 
-    async def content(self, held: Held) -> tuple[str, bytes]:
+    async def content(self, held: StoredRecord) -> tuple[str, bytes]:
         """Read the type and the bytes of a version, without camera data."""
         await self._contents.need(held, FETCH_SECONDS)
         content = await self._contents.payload(exact_ref(held.record), timeout_s=FETCH_SECONDS)
@@ -104,13 +106,13 @@ class Enclosures:
             return None
         return (await self.content(held))[1].decode(errors="replace")
 
-    async def copy(self, note: Cid, writer: AuthorId, reader: AuthorId, answers: Cid) -> list[Made]:
+    async def copy(self, note: Cid, writer: AuthorId, reader: AuthorId, answers: Cid) -> list[SignedDraft]:
         """Sign a copy of an enclosure for the other side, unless it has ended or breaks the limits."""
         return await self._cut(note, writer, circle_of_one(reader), answers, None)
 
     async def keep(
-        self, note: Cid, answer: Contribution, audience: str, premises: tuple[Premise, ...]
-    ) -> list[Made]:
+        self, note: Cid, answer: ThreadEntry, audience: str, preconditions: tuple[Precondition, ...]
+    ) -> list[SignedDraft]:
         """Sign a copy of a received enclosure for the readers of its question. Raises DomainError."""
         post = answer.post
         made = await self._cut(note, post.author, audience, post.record.item_id, answer.speaker)
@@ -118,18 +120,18 @@ class Enclosures:
             raise DomainError(
                 ErrorCode.CONFLICT, "the note was deleted or is too large, so nothing was written"
             )
-        return [replace(made[0], draft=replace(made[0].draft, premises=premises)), *made[1:]]
+        return [replace(made[0], draft=replace(made[0].draft, preconditions=preconditions)), *made[1:]]
 
     async def _cut(
         self, note: Cid, writer: AuthorId, audience: str, answers: Cid, speaker: str | None
-    ) -> list[Made]:
+    ) -> list[SignedDraft]:
         """Copy a note that `writer` sealed for the user. With a `speaker`, it has its credit already."""
         if (text := await self.received_text(note, writer)) is None:
             return []
         # A missing picture brings this call back at each change of the store.
         slot: Slot[dict[str, Cid]] = self._named.slot(note)
         if (named := slot.value) is None:
-            if len(named := await asyncio.to_thread(_named_pictures, text)) > MOST_PICTURES:
+            if len(named := await asyncio.to_thread(_named_pictures, text)) > MAX_PICTURES:
                 return []
             slot.keep(named)
         pictures = {
@@ -150,10 +152,10 @@ class Enclosures:
         fields = Item("", derived_from=note, links=(note,), answers=answers, speaker=speaker)
         return await self._sign(text, pictures, audience, fields)
 
-    async def _received(self, cid: Cid, writer: AuthorId) -> Held | None:
+    async def _received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
         sent = (writer, circle_of_one(self._publisher.people.me))
 
-        def find(db: sqlite3.Connection) -> Held | None:
+        def find(db: sqlite3.Connection) -> StoredRecord | None:
             state = state_of(db, cid)
             is_sent = (state.begun_by, state.audience) == sent
             if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
@@ -167,7 +169,7 @@ class Enclosures:
 
         return await self._store.read(find)
 
-    def fate(self, db: sqlite3.Connection, held: Held) -> tuple[bool, set[Cid]]:
+    def fate(self, db: sqlite3.Connection, held: StoredRecord) -> tuple[bool, set[Cid]]:
         """Tell whether an own enclosure or kept note has ended, and on which items that depends."""
         me, note, body = self._publisher.people.me, held.record.item_id, body_of(held.record)
         source = get(db, body.derived_from) if body.derived_from else None
@@ -196,7 +198,8 @@ class Enclosures:
                 return []
             files = [file for file in attachments_of(db, [note], self._publisher.people) if file.now is None]
             drafts = (
-                retraction_draft(file.audience, file.held.record.item_id, *file.premises) for file in files
+                retraction_draft(file.audience, file.held.record.item_id, *file.preconditions)
+                for file in files
             )
             return [retraction_draft(held.record.audience, note), *drafts]
 

@@ -14,31 +14,31 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import solution_of
-from pkn_protocol.questions.thread import Contribution, thread_of
+from pkn_protocol.questions.thread import ThreadEntry, thread_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.referrals import SOLVED
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import Enclosures
-from pknd.library.publishing.premises import Premise, goes_on, same_result
-from pknd.library.publishing.publisher import Made, Publisher
+from pknd.library.publishing.preconditions import Precondition, goes_on, same_result
+from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.references import find_record
 from pknd.library.remarks.answer_notes import keeping_problem
 from pknd.library.remarks.service import Remarks
 from pknd.social.trust.audiences import readers_in_words
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.conversations import has_ended, kept_copies, read_side
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import current_version, state_of
 
 
-class _Plan(NamedTuple):
-    question: Held
+class _KeepingPlan(NamedTuple):
+    question: StoredRecord
     side: Side
-    answer: Contribution
+    answer: ThreadEntry
     note: Cid
-    kept: Held | None
-    premises: tuple[Premise, ...]
+    kept: StoredRecord | None
+    preconditions: tuple[Precondition, ...]
 
 
 class KeptNotes:
@@ -54,9 +54,9 @@ class KeptNotes:
         """Mark the answer `ref` as the solution and keep its note in one commit, unless that is done."""
         plan = await self._store.read(partial(self._plan, ref=ref))
         audience = plan.side.audience or ""
-        made: list[Made] = []
+        made: list[SignedDraft] = []
         if plan.kept is None:
-            made = await self._enclosures.keep(plan.note, plan.answer, audience, plan.premises)
+            made = await self._enclosures.keep(plan.note, plan.answer, audience, plan.preconditions)
         note = made[0].record if plan.kept is None else plan.kept.record
         solution = solution_of(plan.side)
         if solution and solution.name == plan.answer.post.name and not request.text:
@@ -70,7 +70,7 @@ class KeptNotes:
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
         return replace(remark, warnings=(notice, *remark.warnings))
 
-    def _plan(self, db: sqlite3.Connection, ref: str) -> _Plan:
+    def _plan(self, db: sqlite3.Connection, ref: str) -> _KeepingPlan:
         view = self._publisher.people
         record = find_record(db, ref).record
         question = current_version(db, record.item_id)
@@ -89,4 +89,4 @@ class KeptNotes:
             step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(kept.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
         is_due = same_result(db, lambda db: (has_ended(db, note), len(kept_copies(db, note, view.me))))
-        return _Plan(question, side, answer, note, kept, (goes_on(state_of(db, side.item)), is_due))
+        return _KeepingPlan(question, side, answer, note, kept, (goes_on(state_of(db, side.item)), is_due))

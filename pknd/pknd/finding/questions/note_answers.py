@@ -16,13 +16,13 @@ from pkn_protocol.control.items import TextState
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
-from pkn_protocol.records.referrals import MOST_PICTURES, PICTURE_BYTES, readers_of, referral_in
+from pkn_protocol.records.referrals import MAX_PICTURES, PICTURE_BYTES, readers_of, referral_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import FETCH_SECONDS, TEXT_BYTES, Enclosures, picture_size
 from pknd.finding.questions.records import own_name
 from pknd.finding.questions.snapshots import local_links, relinked, snapshot, without_names
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.traces.removal import is_cleanable
 from pknd.library.contents.payloads import keeps_place
@@ -38,7 +38,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import current_version, state_of
 
 _FOR_READERS = (
@@ -67,7 +67,7 @@ class _Cleaned(NamedTuple):
     """A text as it goes, with its pictures by their links, and a sentence for each thing that stays."""
 
     text: str
-    pictures: dict[str, Held]
+    pictures: dict[str, StoredRecord]
     shown: tuple[EnclosedPicture, ...]
     left_out: tuple[str, ...]
 
@@ -198,7 +198,7 @@ class NoteAnswers:
         links = await asyncio.to_thread(
             lambda: [(link.target, is_embedded) for link, _, is_embedded in local_links(text)]
         )
-        ids, pictures, left_out = dict[str, str](), dict[str, Held](), list[str]()
+        ids, pictures, left_out = dict[str, str](), dict[str, StoredRecord](), list[str]()
         shown, names = list[EnclosedPicture](), set[str]()
         for link, is_shown in dict.fromkeys(links):
             cid = named_item(link) or named_item(f"pkn:{targets.get(link)}")
@@ -221,20 +221,22 @@ class NoteAnswers:
             text.lstrip("\n").rstrip(), pictures, tuple(dict.fromkeys(shown)), tuple(dict.fromkeys(left_out))
         )
 
-    async def _checked(self, picture: Held, others: Mapping[str, Held]) -> EnclosedPicture | str:
+    async def _checked(
+        self, picture: StoredRecord, others: Mapping[str, StoredRecord]
+    ) -> EnclosedPicture | str:
         """Describe a picture, or say why it cannot go with the others."""
         if not await self._store.read(
             lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
         ):
             return "it belongs to a team or another person"
         sizes = {held.rowid: picture_size(held.record) or 0 for held in (picture, *others.values())}
-        if len(sizes) > MOST_PICTURES or sum(sizes.values()) > PICTURE_BYTES:
-            return f"at most {MOST_PICTURES} pictures go along, with {size(PICTURE_BYTES)} together"
+        if len(sizes) > MAX_PICTURES or sum(sizes.values()) > PICTURE_BYTES:
+            return f"at most {MAX_PICTURES} pictures go along, with {size(PICTURE_BYTES)} together"
         try:
             media_type, data = await self._enclosures.content(picture)
         except DomainError as error:
             return error.message
-        if await asyncio.to_thread(keeps_place, Captured(ItemKind.FILE, "", media_type, data=data)):
+        if await asyncio.to_thread(keeps_place, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
             return "it tells where it was taken, and pkn cannot remove that"
         file = picture.record
         return EnclosedPicture(
@@ -246,7 +248,7 @@ class NoteAnswers:
         )
 
 
-def _current(db: sqlite3.Connection, cid: Cid) -> Held | None:
+def _current(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
     named = get(db, cid)
     item = present_id(db, named.record.item_id if named else cid)
     return None if state_of(db, item).is_trashed else current_version(db, item)

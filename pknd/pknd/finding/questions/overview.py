@@ -49,7 +49,7 @@ from pknd.storage.store.records.lookup import (
     BY_KNOWN,
     COLUMNS,
     Filter,
-    Held,
+    StoredRecord,
     filter_clauses,
     held_of_row,
 )
@@ -72,7 +72,7 @@ _ACTIVE = (
 
 
 class _Found(NamedTuple):
-    held: Held
+    held: StoredRecord
     side: Side
     active: int
 
@@ -83,7 +83,7 @@ class QuestionList:
         env: Environment,
         publisher: Publisher,
         remarks: Remarks,
-        passing: Callable[[sqlite3.Connection, Held], Passing | None],
+        passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None],
     ) -> None:
         self._env = env
         self._publisher = publisher

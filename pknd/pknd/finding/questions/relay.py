@@ -31,8 +31,8 @@ from pknd.finding.questions.records import own_name
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import Overtaken, Premise, goes_on, same_result
-from pknd.library.publishing.publisher import Made, Publisher
+from pknd.library.publishing.preconditions import Precondition, WriteConflict, goes_on, same_result
+from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
 from pknd.social.trust.audiences import readers_in_words
@@ -40,7 +40,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import MAX_TOUCHED, Topic
 from pknd.storage.store.records.conversations import originals_in, question_of, read_carried
 from pknd.storage.store.records.fields import STATUS_MARK
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER
 
@@ -49,7 +49,7 @@ _LAST_RETRY_SECONDS = 900.0
 _HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
 
-class _Plan(NamedTuple):
+class _RelayPlan(NamedTuple):
     """The writes that a question or note needs, and the ids whose changes can call for more."""
 
     writes: list[Callable[[], Awaitable[object]]]
@@ -58,10 +58,12 @@ class _Plan(NamedTuple):
     alert: Alert | None = None
 
 
-def report_draft(report: Report, *premises: Premise) -> UnsignedRecord:
+def report_draft(report: Report, *preconditions: Precondition) -> UnsignedRecord:
     about = report.side.version.id if report.side.version else report.side.item
     body = Comment(about, STATUS_TEXTS[report.status], base=report.base, status=report.status)
-    return UnsignedRecord("comment", report.audience, report.side.item, body=body, premises=premises)
+    return UnsignedRecord(
+        "comment", report.audience, report.side.item, body=body, preconditions=preconditions
+    )
 
 
 class Relay:
@@ -121,7 +123,7 @@ class Relay:
                     await write()
                 except DomainError as error:
                     # Pictures may be on their way, and a section may wait for a removal.
-                    level = LogLevel.DEBUG if isinstance(error, Overtaken) else LogLevel.WARNING
+                    level = LogLevel.DEBUG if isinstance(error, WriteConflict) else LogLevel.WARNING
                     log.event("answer.not_passed_on", level, reason=error.code)
                     unfinished.add(subject)
         if has_deleted:
@@ -149,37 +151,37 @@ class Relay:
                 subjects.add(item)
         return subjects
 
-    def _own_note(self, db: sqlite3.Connection, item: Cid) -> Held | None:
+    def _own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
         held = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
         return held if held and (is_enclosure(held.record) or is_kept(held.record)) else None
 
-    def _plan(self, db: sqlite3.Connection, subject: Cid) -> _Plan:
+    def _plan(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
         if note := self._own_note(db, subject):
             return self._plan_note(db, note)
         keys = self._env.keys
         carried = read_carried(db, subject, keys.author)
         duties = duties_of(carried, self._publisher.people, keys.device)
         sides = (carried.question, *(passage.side for passage in carried.passages))
-        return _Plan(
+        return _RelayPlan(
             [self._write_of(db, duty, subject) for duty in duties],
             {side.item for side in sides} | originals_in(sides, keys.author),
             deletes=any(isinstance(duty, Retract) for duty in duties),
         )
 
-    def _plan_note(self, db: sqlite3.Connection, note: Held) -> _Plan:
+    def _plan_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
         has_ended, inputs = self._enclosures.fate(db, note)
         if not has_ended:
-            return _Plan([], inputs)
+            return _RelayPlan([], inputs)
         view = self._publisher.people
         audience = note.record.audience or ""
         if may_write(view, audience):
-            return _Plan([partial(self._enclosures.delete, note.record.item_id)], inputs, deletes=True)
+            return _RelayPlan([partial(self._enclosures.delete, note.record.item_id)], inputs, deletes=True)
         problem = (
             f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
             f" {readers_in_words(view, audience)}, since you can no longer write there"
         )
         hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
-        return _Plan([], inputs, alert=Alert("kept-note-stays", problem, hint))
+        return _RelayPlan([], inputs, alert=Alert("kept-note-stays", problem, hint))
 
     def _write_of(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> Callable[[], Awaitable[object]]:
         match duty:
@@ -230,8 +232,8 @@ class Relay:
             duty.target.item,
             tuple(dict.fromkeys((earlier.name, earlier.record.id))) if earlier else (),
             after=earlier.record.time if earlier else 0,
-            along=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
-            premises=[
+            in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
+            preconditions=[
                 goes_on(state_of(db, question)),
                 goes_on(state_of(db, duty.via)),
                 same_result(
@@ -242,7 +244,7 @@ class Relay:
         return draft, body
 
     async def _copy(self, duty: Copy, draft: UnsignedRecord, body: Comment) -> None:
-        made: list[Made] = []
+        made: list[SignedDraft] = []
         if original := body.encloses:
             note = duty.earlier.comment.encloses if duty.earlier else None
             if duty.earlier is None:

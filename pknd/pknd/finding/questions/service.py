@@ -19,7 +19,7 @@ from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Record, Referral
 from pkn_protocol.records.referrals import (
-    MOST_RECIPIENTS,
+    MAX_RECIPIENTS,
     REFERRED,
     may_pass_on,
     readers_of,
@@ -29,12 +29,12 @@ from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.finding.questions.records import own_name
 from pknd.finding.questions.relay import report_draft
-from pknd.finding.search.discovering import Discovering
-from pknd.formats.capture.captured import ItemKind
+from pknd.finding.search.expert_search import ExpertSearch
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_with_state
 from pknd.library.remarks.onward import read_other_side
@@ -45,10 +45,10 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.conversations import read_passages, read_side
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import owner_of, state_of
 
-_SUGGESTED, _MOST_NOTES = 2, 3
+_SUGGESTED, _MAX_NOTES = 2, 3
 _FETCH_SECONDS = 5.0
 
 
@@ -61,15 +61,15 @@ class Referrals:
         publisher: Publisher,
         remarks: Remarks,
         contents: ContentReader,
-        discovering: Discovering,
+        expert_search: ExpertSearch,
     ) -> None:
         self._env = env
         self._publisher = publisher
         self._remarks = remarks
         self._contents = contents
-        self._discovering = discovering
+        self._expert_search = expert_search
 
-    def passing(self, db: sqlite3.Connection, held: Held) -> Passing | None:
+    def passing(self, db: sqlite3.Connection, held: StoredRecord) -> Passing | None:
         """Describe where a question came from, or where it may go."""
         view, record = self._publisher.people, held.record
         if record.kind != "question" or not held.head:
@@ -77,13 +77,13 @@ class Referrals:
         owner, relays = owner_of(db, record.item_id), body_of(record).relays
 
         def answering(*, own: bool) -> list[Record]:
-            return [] if owner == view.me else self._discovering.answering(db, held, own=own)
+            return [] if owner == view.me else self._expert_search.answering(db, held, own=own)
 
         def people(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
             return tuple(Contributor(*named(view, key), own=False) for key in keys if key)
 
         notes, takes_notes = (
-            _matches(answering(own=True)[:_MOST_NOTES]),
+            _matches(answering(own=True)[:_MAX_NOTES]),
             owner != view.me and owner in view.neighbours,
         )
         if (referral := referral_in(record)) is not None:
@@ -152,13 +152,13 @@ class Referrals:
                     ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step
                 )
             return self._remarks.told(passed[audience], held, unchanged=True)
-        if len(passed) >= MOST_RECIPIENTS:
-            message = f"you have passed it on {MOST_RECIPIENTS} times, the maximum"
+        if len(passed) >= MAX_RECIPIENTS:
+            message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
             raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
         if body_of(record).payload is not None:
             await self._contents.need(held, _FETCH_SECONDS)
         draft = await asyncio.to_thread(self._draft, held, audience, request.note)
-        [made] = await self._publisher.sign([replace(draft, premises=(same_heads(state),))])
+        [made] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
         disclosure = self._disclosure(owner)
         readers = circle_of_one(owner) if owner and disclosure else PRIVATE
         report = Report(Side(record.item_id, record), REFERRED, readers, (made.record.id, record.id))
@@ -171,19 +171,19 @@ class Referrals:
         )
         return replace(remark, warnings=(*notices, *remark.warnings))
 
-    def _draft(self, held: Held, audience: str, note: str) -> UnsignedVersion:
+    def _draft(self, held: StoredRecord, audience: str, note: str) -> UnsignedVersion:
         store, record, item = self._env.store, held.record, body_of(held.record)
         note = note and checked_text(without_petnames(self._publisher.people, note), "note")
         check_secret(note, audience)
         words = store.read_now(lambda db: read_text(db, store.files, held, most=SHOWN_TEXT_BYTES))
         quoted = "".join(f"> {line}\n" for line in (words or item.title).splitlines())
         asker = own_name(self._publisher.people, record.author)
-        captured = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
+        parsed = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
         return UnsignedVersion(
-            replace(captured, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
+            replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
             audience,
             is_by_others=True,
-        ).stating(
+        ).with_fields(
             links=(record.item_id,),
             derived_from=record.id,
             referral=Referral(asker, readers_of(record.audience)),

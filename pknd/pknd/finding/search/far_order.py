@@ -15,7 +15,7 @@ from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.meaning.service import Meaning
-from pknd.finding.search.presenting.results import Findings
+from pknd.finding.search.presenting.results import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.store import Store
 
@@ -69,7 +69,7 @@ def hits_wanted(question: Question | None, limit: int) -> int:
 class FarOrder:
     """The far results of one query: peers' hits that are not stored, and the summaries of leads."""
 
-    def __init__(self, meaning: Meaning, found: Findings, view: PeopleView) -> None:
+    def __init__(self, meaning: Meaning, found: QueryState, view: PeopleView) -> None:
         self._meaning = meaning
         self._found = found
         self._turn = asyncio.Lock()
@@ -103,7 +103,7 @@ class FarOrder:
                 found.enter(hit.held, hit.rank, None, confirmed=False)
 
 
-def _far_records(found: Findings, view: PeopleView) -> list[Record]:
+def _far_records(found: QueryState, view: PeopleView) -> list[Record]:
     """List the far results, the best first. For a few keywords, meaning counts too little to embed any."""
     question = found.question
     if question is None or not question.is_long:

@@ -15,7 +15,7 @@ from pknd.base.services import QueryUpdate
 
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
 _Ask: TypeAlias = Callable[[QueryRequest], Updates]
-_LEAST_OTHER_WORDS = 2
+_MIN_OTHER_WORDS = 2
 """Minimum number of words outside the quotes, stop words included, for a query to count as a question. With
 fewer, the user wants exactly the phrase."""
 
@@ -54,7 +54,7 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
     if not (phrases := parse_query(words, ()).phrases):
         return first
     other_words = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
-    is_question, unquoted = other_words >= _LEAST_OTHER_WORDS, without_phrases(request.query)
+    is_question, unquoted = other_words >= _MIN_OTHER_WORDS, without_phrases(request.query)
     if not is_question:
         request = replace(request, scope=Scope.LOCAL, limit=1)
     second = await final_result(ask(replace(request, query=unquoted)))

@@ -26,11 +26,11 @@ from pknd.finding.search.matching.unread_documents import has_unread
 from pknd.finding.search.meaning.service import Meaning
 from pknd.finding.search.peers.peer_answers import PeerAnswers
 from pknd.finding.search.peers.peer_query import ask_message, seen_hash
-from pknd.finding.search.peers.recent_hits import RecentHits, add_supplies
+from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.recipients import Recipients
-from pknd.finding.search.peers.waiting import Round, Silences
+from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.finding.search.presenting.hints import hint_for, is_poor
-from pknd.finding.search.presenting.results import Findings, Presenter, Shown
+from pknd.finding.search.presenting.results import Presenter, QueryState, Shown
 from pknd.finding.search.second_try import with_second_try
 from pknd.library.reading.summaries import Holders
 from pknd.network.channel.network import Network
@@ -63,7 +63,7 @@ class Queries:
         fetcher: Fetcher,
         holders: Callable[[], Holders],
         meaning: Meaning,
-        silences: Silences,
+        unresponsive: UnresponsivePeers,
         recent: RecentHits,
         matchers: Matchers,
     ) -> None:
@@ -79,7 +79,7 @@ class Queries:
         self._text_of = texts.of
         self._holders = holders
         self._incoming = PeerAnswers(env, config, people, fetcher.withheld)
-        self._silences = silences
+        self._unresponsive = unresponsive
         self._recent = recent
         self._paused = PausedQueries(env.monotonic)
 
@@ -116,7 +116,7 @@ class Queries:
         fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()}, recipients.budget)
         result = partial(self._result, request, fan, began)
         patience_ms = ENOUGH_MS if is_default else request.timeout_ms
-        round_ = Round(self._env, self._silences, patience_ms)
+        fan_out = QueryFanOut(self._env, self._unresponsive, patience_ms)
         if peers and state.sent is not None:
             query_id = self._env.random_bytes(16)
             # In an order that does not say who asks.
@@ -132,28 +132,28 @@ class Queries:
             )
             # From here, since loading a model must not use up the time of the peers.
             asked_ms, is_changed = self._env.monotonic() * 1000, True
-            effects = fan.start(recipients.candidates(state, request.limit, round_), asked_ms)
-            with closing(round_):
+            effects = fan.start(recipients.candidates(state, request.limit, fan_out), asked_ms)
+            with closing(fan_out):
                 while True:
                     for effect in effects:
                         if isinstance(effect, AskPeer):
-                            round_.ask(peers[effect.device], message(effect.budget, request))
+                            fan_out.ask(peers[effect.device], message(effect.budget, request))
                         is_changed |= isinstance(effect, TopChanged)
                     if fan.finished:
                         break
-                    if is_changed and not round_.has_unread:
+                    if is_changed and not fan_out.has_unread:
                         yield QueryUpdate(await result(state, first), final=False)
                         first, is_changed = None, False
                     wait_ms = DEFAULT_TIMEOUT_MS if is_default and not state.ranks else patience_ms
-                    effects = await self._next(fan, state, round_, asked_ms + wait_ms)
-        if (state.understood.corrected or any(state.claims.values())) and round_.parts:
-            state = await self._without_wrong_corrections(request, state, round_)
+                    effects = await self._next(fan, state, fan_out, asked_ms + wait_ms)
+        if (state.parsed_query.corrected or any(state.claims.values())) and fan_out.parts:
+            state = await self._without_wrong_corrections(request, state, fan_out)
         far = FarOrder(self._meaning, state, self._people.view)
 
         async def last(shown: Shown | None) -> QueryResult:
-            found = await result(state, shown, final=True, complete=round_.is_complete)
+            found = await result(state, shown, final=True, complete=fan_out.is_complete)
             found = replace(found, askable=recipients.askable())
-            return found if request.scope is Scope.LOCAL else recipients.report(found, round_)
+            return found if request.scope is Scope.LOCAL else recipients.report(found, fan_out)
 
         async def by_meaning() -> QueryResult:
             await far.apply(self._env.store)
@@ -171,21 +171,21 @@ class Queries:
         yield QueryUpdate(await (by_meaning() if far.is_due else last(first)), final=True)
 
     async def _without_wrong_corrections(
-        self, request: QueryRequest, state: Findings, round_: Round
-    ) -> Findings:
+        self, request: QueryRequest, state: QueryState, fan_out: QueryFanOut
+    ) -> QueryState:
         """Rank the answers again as typed, if one has the word. Asking again would tell what is missing."""
         if not await asyncio.to_thread(state.has_wrong_correction):
             return state
         again, _ = await self._local(replace(request, as_typed=True), alone=False)
-        again.supplies = state.supplies
-        for connection, part in round_.parts:
+        again.hit_sources = state.hit_sources
+        for connection, part in fan_out.parts:
             await self._incoming.scored(again, part.hits, connection.peer.author)
         return again if again.ranks else state
 
     def _are_items_arriving(self) -> bool:
         return self._fetcher.is_fetching_new or not self._sync.is_caught_up(compared=True)
 
-    async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
+    async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[QueryState, Shown | None]:
         """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
 
         `alone` means that no peer will be asked, so these hits are final.
@@ -204,20 +204,20 @@ class Queries:
         )
         limit = hits_wanted(question, min(request.limit * _MORE_THAN_SHOWN, request.limit + spare))
 
-        def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
+        def suffices(found: QueryState, groups: Sequence[VariantGroup]) -> bool:
             return len(groups) >= request.limit or len(found.held) < limit or limit >= MAX_MATCHES
 
-        def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
+        def work(db: sqlite3.Connection) -> tuple[QueryState, Shown | None]:
             leads = may_find_leads(db, view, request, self._env.now(), self._recent.names)
             matcher = self._matchers.for_user(db, view, self._config.config, text_of, leads=leads)
-            understood, wanted = interpret_request(
+            parsed_query, wanted = interpret_request(
                 matcher, view, request, self._env.now(), self._recent.names
             )
             # The next key replaces the hits of an unfinished word, so they are not rescored.
             local = matcher.match(
-                understood, wanted, limit, rescore=not is_typing, in_comments=True, question=question
+                parsed_query, wanted, limit, rescore=not is_typing, in_comments=True, question=question
             )
-            found = Findings(understood.query, local.statistics, None, wanted, understood)
+            found = QueryState(parsed_query.query, local.statistics, None, wanted, parsed_query)
             found.by_parts, found.comments = local.by_parts, local.comments
             found.text_of, found.variants = text_of, variants
             found.question, found.meaning_problem = question, problem
@@ -241,20 +241,22 @@ class Queries:
                 # The last try would repeat all the work of this one.
                 limit = MAX_MATCHES
 
-    async def _next(self, fan: FanOut, state: Findings, round_: Round, deadline_ms: float) -> list[Effect]:
+    async def _next(
+        self, fan: FanOut, state: QueryState, fan_out: QueryFanOut, deadline_ms: float
+    ) -> list[Effect]:
         now = self._env.monotonic() * 1000
         wake = min(fan.wake_at(now) or deadline_ms, deadline_ms)
         try:
-            connection, part = await round_.next_part((wake - now + 1) / 1000)
+            connection, part = await fan_out.next_part((wake - now + 1) / 1000)
         except TimeoutError:
-            if wake < deadline_ms or round_.has_unread:
+            if wake < deadline_ms or fan_out.has_unread:
                 return fan.tick(self._env.monotonic() * 1000)
-            round_.give_up()
+            fan_out.give_up()
             return fan.stop()
         device, now = connection.peer.device, self._env.monotonic() * 1000
         if part is None:
             return fan.failed(device, now)
-        add_supplies(state.supplies, part, connection, self._people.view)
+        add_hit_sources(state.hit_sources, part, connection, self._people.view)
         scores = await self._incoming.scored(state, part.hits, connection.peer.author)
         fan.confirm(state.unconfirmed_authors(fan.limit))
         return fan.answered(device, scores, now, more=part.more)
@@ -264,7 +266,7 @@ class Queries:
         request: QueryRequest,
         fan: FanOut,
         began: float,
-        found: Findings,
+        found: QueryState,
         shown: Shown | None = None,
         *,
         final: bool = False,
@@ -277,7 +279,7 @@ class Queries:
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
             self._recent.remember(
-                {cid: found.supplies[cid] for cid in found.summaries if cid in found.supplies}
+                {cid: found.hit_sources[cid] for cid in found.summaries if cid in found.hit_sources}
             )
         return QueryResult(
             query=request.query,
@@ -302,7 +304,7 @@ class Queries:
         )
 
 
-def _prepare_for_peers(found: Findings, matcher: Matcher, *, as_typed: bool) -> None:
+def _prepare_for_peers(found: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
     """Stem the words in all languages of sketches, and without this computer's expansions."""
     query, plain = found.query, parse_query(found.query.text, STEMMERS)
     found.sent = sent_part(plain, told_statistics(matcher.db, plain, matcher.index, matcher.left_out))
@@ -312,4 +314,4 @@ def _prepare_for_peers(found: Findings, matcher: Matcher, *, as_typed: bool) -> 
         for own, more in zip(query.terms, plain.terms, strict=True)
     )
     found.in_all_languages = replace(query, terms=terms, excluded=query.excluded + plain.excluded)
-    found.correctable = () if as_typed else found.understood.unknown
+    found.correctable = () if as_typed else found.parsed_query.unknown

@@ -8,7 +8,7 @@ from dataclasses import field
 from pkn_protocol.control.work import Omission
 from pkn_protocol.values import dataclass, value_class
 
-_MOST_NAMES = 1000
+_MAX_NAMES = 1000
 """Maximum number of names that the report lists for one kind of omission. The rest are only counted."""
 _NAME_CHARS = 200
 
@@ -57,7 +57,7 @@ class Omissions:
                 kind.one if names.total() == 1 else kind.many,
                 kind.outcome,
                 kind.cure,
-                tuple(name for name, _ in names.most_common(_MOST_NAMES) if name),
+                tuple(name for name, _ in names.most_common(_MAX_NAMES) if name),
             )
             for kind, names in self._found.items()
         )

@@ -16,7 +16,7 @@ from pknd.formats.hub.download import ModelError, raise_failure
 IDLE_SECONDS = 60.0
 _SECONDS = 120.0
 """For a request. It needs a tenth of a second, but other programs come first."""
-_MOST_DIMENSIONS = 4096
+_MAX_DIMENSIONS = 4096
 _ENVIRONMENT = {
     **ONE_THREAD,
     # Otherwise glibc gives the arrays of each layer back to the system, and the next one faults them in.
@@ -73,6 +73,6 @@ class Embedder:
             vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
         fitting = all(2 <= count <= len(text) for count, text in zip(counts, texts, strict=True))
         sound = np.isfinite(vectors).all() and vectors.any(axis=1).all()
-        if not (fitting and sound and width <= _MOST_DIMENSIONS):
+        if not (fitting and sound and width <= _MAX_DIMENSIONS):
             raise ValueError
         return [Embedded(one[0], one[1:]) for one in np.split(vectors, np.cumsum(counts)[:-1])]

@@ -26,7 +26,7 @@ _MEMORY_BYTES = 4 * 1024**3
 """Address space, which also suffices for a large BERT."""
 _NICENESS = 5
 """Questions pass through this process too, so it must not starve."""
-_MOST_TOKENS = 256
+_MAX_TOKENS = 256
 
 
 class _Model:
@@ -36,8 +36,8 @@ class _Model:
         self._tokenizer = tokenizers.Tokenizer.from_file(folder / TOKENIZER).compile()
         self._bert = Bert(folder / WEIGHTS, config)
         self._first, self._last = self._tokenizer.encode("", padding=None).ids
-        trained = _settings(folder / LENGTH).get("max_seq_length") or _MOST_TOKENS
-        self._room = min(trained, config["max_position_embeddings"], _MOST_TOKENS) - 1
+        trained = _settings(folder / LENGTH).get("max_seq_length") or _MAX_TOKENS
+        self._room = min(trained, config["max_position_embeddings"], _MAX_TOKENS) - 1
         self._by_first = _pools_by_first(folder)
         self._head = struct.pack("<II", config["hidden_size"], config["vocab_size"])
 

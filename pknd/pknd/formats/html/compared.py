@@ -13,14 +13,14 @@ from markupsafe import Markup
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.wordings import FRAME, SIDE
 
-_MOST_STEPS = 6_000_000
+_MAX_STEPS = 6_000_000
 """Pairs of words or blocks compared for one view. Beyond that, whole blocks count as replaced."""
-_MOST_DEPTH = 40
+_MAX_DEPTH = 40
 """Deeper elements are compared as a whole."""
-_LEAST_SHARED = 0.4
+_MIN_SIMILARITY = 0.4
 """The share of words that makes one block an edit of another."""
-_LEAST_FOLDED = 3
-_MOST_ALIKE = 200
+_MIN_FOLDED_BLOCKS = 3
+_AUTOJUNK_THRESHOLD = 200
 """In longer rows of words the matcher does not begin at frequent ones, which would take cubic time."""
 # Cleaning has closed each element, and has written each tag in one way.
 _PART = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
@@ -70,7 +70,7 @@ def compared(before: Markup, after: Markup) -> Markup | None:
     for number, (is_changed, run) in enumerate(runs):
         # One block beside each change shows where it is.
         first, last = int(number > 0), len(run) - int(number < len(runs) - 1)
-        if not is_changed and last - first >= _LEAST_FOLDED:
+        if not is_changed and last - first >= _MIN_FOLDED_BLOCKS:
             folded = "".join(run[first:last])
             run[first:last] = [f'<details class="same"><summary>Unchanged text</summary>{folded}</details>']
         shown += run
@@ -105,9 +105,9 @@ def _parsed(clean: Markup) -> list[_Node]:
     for part in _PART.finditer(text):
         if part[1] and (start := stack[-1][0]) is not None:
             children = stack.pop()[1]
-            if len(stack) <= _MOST_DEPTH:
+            if len(stack) <= _MAX_DEPTH:
                 whole = text[start.start() : part.end()]
-                is_deep = len(stack) == _MOST_DEPTH
+                is_deep = len(stack) == _MAX_DEPTH
                 stack[-1][1].append(_Node(whole) if is_deep else _Node(whole, start[2], start[0], children))
         elif part[2] is None:
             stack[-1][1].append(_Node(part[0]))
@@ -172,7 +172,7 @@ def _without_ids(html: str) -> str:
     return _PART.sub(plain, html) if ' id="' in html else html
 
 
-def _unfolded(block: _Node) -> str:
+def _expanded_start_tag(block: _Node) -> str:
     """Return a block's start tag, so that no change is hidden in it."""
     is_folded = block.name == "details" and ' open="' not in block.start
     return f'{block.start[:-1]} open="">' if is_folded else block.start
@@ -182,14 +182,14 @@ def _marked(block: _Node, mark: str) -> str:
     """Write a block that is new or gone as a whole."""
     if not block.name:
         return _in_mark(block.html, mark)
-    start = _without_ids(_unfolded(block)) if mark == _REMOVED else _unfolded(block)
+    start = _without_ids(_expanded_start_tag(block)) if mark == _REMOVED else _expanded_start_tag(block)
     inner = "".join(_marked(one, mark) for one in _blocks(block.children))
     return f'{start[:-1]} data-change="{mark}">{inner}{block.end}'
 
 
 class _Comparison:
     def __init__(self, *, removals: bool = True) -> None:
-        self._steps = _MOST_STEPS
+        self._steps = _MAX_STEPS
         self._removals = removals
 
     def _gone(self, blocks: Sequence[_Node]) -> str:
@@ -218,7 +218,7 @@ class _Comparison:
                     break
                 if kinds[at] == kind:
                     shared = 2 * len(words & known[at]) / (len(words) + len(known[at]) or 1)
-                    if shared >= _LEAST_SHARED and shared > best:
+                    if shared >= _MIN_SIMILARITY and shared > best:
                         best, match = shared, at
             # A cell keeps its column, and a list its place, whatever they say now.
             is_like = in_place and done <= number and before[number].start == block.start
@@ -238,7 +238,7 @@ class _Comparison:
     def _edited(self, old: _Node, new: _Node) -> str:
         if new.name:
             inner = "".join(html for html, _ in self.blocks(old.children, new.children))
-            return f"{_unfolded(new)}{inner}{new.end}"
+            return f"{_expanded_start_tag(new)}{inner}{new.end}"
         before, after = list(_words(old.children)), list(_words(new.children))
         parts, was, now = [], list[_Word](), list[_Word]()
         runs = list(self._runs(before, after))
@@ -262,7 +262,7 @@ class _Comparison:
         if head:
             yield True, slice(head), slice(head)
         if one and other and self._afford(len(one) * len(other)):
-            matcher = SequenceMatcher(None, one, other, autojunk=len(other) > _MOST_ALIKE)
+            matcher = SequenceMatcher(None, one, other, autojunk=len(other) > _AUTOJUNK_THRESHOLD)
             for kind, a, b, c, d in matcher.get_opcodes():
                 yield kind == "equal", slice(head + a, head + b), slice(head + c, head + d)
         elif one or other:
@@ -294,6 +294,6 @@ def _is_prose(block: _Node) -> bool:
 def _is_awaited(words: set[str], later: Sequence[_Node]) -> bool:
     """Tell whether one of the next blocks is an edit of the block with these words."""
     return any(
-        2 * len(words & (other := _vocabulary(one))) >= _LEAST_SHARED * (len(words) + len(other))
+        2 * len(words & (other := _vocabulary(one))) >= _MIN_SIMILARITY * (len(words) + len(other))
         for one in later
     )

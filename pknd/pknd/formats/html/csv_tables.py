@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from itertools import islice
 
-MOST_ROWS, MOST_COLUMNS, MOST_CELLS = 1000, 100, 20_000
+MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Limits of the table. A browser takes seconds for a larger one."""
 _SEPARATORS = "\t;,|"
 """If two fit equally, the first counts: a file with semicolons often has decimal commas."""
@@ -30,8 +30,8 @@ def csv_table(text: str, *, is_whole: bool = True) -> str | None:
     if not (rows := rows if is_whole else rows[:-1]):
         return None
     columns = max(map(len, rows))
-    width = min(columns, MOST_COLUMNS)
-    shown = rows[: min(MOST_ROWS, MOST_CELLS // width)]
+    width = min(columns, MAX_COLUMNS)
+    shown = rows[: min(MAX_ROWS, MAX_CELLS // width)]
     has_head = len(rows) > 1 and not any(cell[:1].isdigit() for cell in rows[0])
     lines = []
     for number, row in enumerate(shown):

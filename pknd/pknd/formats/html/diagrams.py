@@ -21,9 +21,9 @@ DRAWN = f"drawn-{secrets.token_hex(8)}/"
 _BLOCK = re.compile(f"{UNDRAWN}<code>([^<]*)</code></pre>")
 _TITLE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
 _PARSER = re.compile(r"^Diagram parse error \([\w-]+\): ")
-_MOST_SOURCE_CHARS = 50_000
+_MAX_SOURCE_CHARS = 50_000
 """Mermaid's own limit."""
-_MOST_CHARS = 8 * 1024 * 1024
+_MAX_PICTURE_CHARS = 8 * 1024 * 1024
 """Of the cache, and of one text's pictures: about 200 diagrams."""
 _REASON_CHARS = 200
 _IDLE_SECONDS = 120.0
@@ -42,11 +42,11 @@ class Diagrams:
             idle_seconds=_IDLE_SECONDS,
         )
         self._seconds = seconds
-        self._drawn = Memo(_MOST_CHARS)
+        self._drawn = Memo(_MAX_PICTURE_CHARS)
 
     def drawn_in(self, rendered: str) -> str:
         """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
-        seconds, room = self._seconds, _MOST_CHARS
+        seconds, room = self._seconds, _MAX_PICTURE_CHARS
 
         def replaced(block: re.Match[str]) -> str:
             nonlocal seconds, room
@@ -83,7 +83,7 @@ class Diagrams:
             return False
 
     def _draw(self, source: str) -> str:
-        if len(source) > _MOST_SOURCE_CHARS:
+        if len(source) > _MAX_SOURCE_CHARS:
             return _undrawn(source, "it is too large")
         reply = self._worker.ask(source.encode(errors="replace"))
         if reply.startswith(b"!"):

@@ -33,7 +33,7 @@ _SOFT_BREAK = "\t"
 _LISTS = frozenset({"ul", "ol", "li"})
 
 
-class _Open(NamedTuple):
+class _OpenElement(NamedTuple):
     """An element that has begun at some part of the HTML."""
 
     name: str
@@ -65,14 +65,14 @@ def highlighted(clean: Markup, quotes: Mapping[str, Quote]) -> Highlighted:
     text = Passages("".join(words for _, words, _ in nodes))
     found = sorted((span, name) for name, quote in quotes.items() if (span := text.find(quote)))
     waiting = [(text.without_spaces(span), name) for span, name in reversed(found)]
-    threads, active, at = defaultdict[_Open, list[str]](list), list[tuple[Span, str]](), 0
+    threads, active, at = defaultdict[_OpenElement, list[str]](list), list[tuple[Span, str]](), 0
     for part, words, around in nodes:
         if part % 2:
             continue
         end = at + len(squeezed(words))
         while waiting and waiting[-1][0].begin < end:
             active.append(waiting.pop())
-            threads[_holder(around) or _Open("", part, False)].append(active[-1][1])
+            threads[_holder(around) or _OpenElement("", part, False)].append(active[-1][1])
         active = [one for one in active if one[0].end > at]
         # A formula has no room for a mark, and neither has the space between rows.
         if active and (end > at or words == " ") and all(one.name != "math" for one in around):
@@ -83,9 +83,9 @@ def highlighted(clean: Markup, quotes: Mapping[str, Quote]) -> Highlighted:
     )
 
 
-def _walk(parts: list[str], ends: dict[int, int]) -> Iterator[tuple[int, str, tuple[_Open, ...]]]:
+def _walk(parts: list[str], ends: dict[int, int]) -> Iterator[tuple[int, str, tuple[_OpenElement, ...]]]:
     """Yield the parts that have words, with the elements around them. `ends` gets their last parts."""
-    around: tuple[_Open, ...] = ()
+    around: tuple[_OpenElement, ...] = ()
     for number, part in enumerate(parts):
         is_foreign = bool(around) and around[-1].is_foreign
         if number % 2 == 0:
@@ -101,10 +101,10 @@ def _walk(parts: list[str], ends: dict[int, int]) -> Iterator[tuple[int, str, tu
             if around:
                 ends[around[-1].part], around = number, around[:-1]
         elif name and name not in _EMPTY and not part.endswith("/>"):
-            around = (*around, _Open(name, number, is_foreign or _FOREIGN.match(part) is not None))
+            around = (*around, _OpenElement(name, number, is_foreign or _FOREIGN.match(part) is not None))
 
 
-def _holder(around: tuple[_Open, ...]) -> _Open | None:
+def _holder(around: tuple[_OpenElement, ...]) -> _OpenElement | None:
     """Choose the element beside which a thread stands: an item of a list, or else a whole block."""
     holder = next(iter(around), None)
     for one in around:
@@ -134,7 +134,7 @@ def _marked(words: str, start: int, spans: list[tuple[Span, str]]) -> str:
 
 
 def _with_room(
-    parts: list[str], threads: Mapping[_Open, list[str]], ends: Mapping[int, int]
+    parts: list[str], threads: Mapping[_OpenElement, list[str]], ends: Mapping[int, int]
 ) -> Iterator[Markup | tuple[str, ...]]:
     before: dict[int, tuple[str, tuple[str, ...]]] = {}
     for holder, names in threads.items():

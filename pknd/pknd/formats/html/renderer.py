@@ -19,7 +19,7 @@ from pknd.formats.html.diagrams import Diagrams
 from pknd.formats.html.wordings import as_written, framed
 
 SECONDS = 3.0
-_USUAL_CHARS, _MOST_PATIENCE = 50_000, 3
+_USUAL_CHARS, _MAX_TIMEOUT_FACTOR = 50_000, 3
 """A longer text gets more time, so that a busy machine still shows a long manual."""
 _START_SECONDS = 30.0
 """A busy machine takes seconds to load the libraries. That is not the fault of the text."""
@@ -94,7 +94,7 @@ class Renderer:
     def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
-        patience = min(max(len(text) / _USUAL_CHARS, 1), _MOST_PATIENCE)
+        patience = min(max(len(text) / _USUAL_CHARS, 1), _MAX_TIMEOUT_FACTOR)
         reply = self._worker.ask(json.dumps([text, title, tasks]).encode(), patience=patience)
         return self._diagrams.drawn_in(reply.decode())
 

@@ -46,10 +46,10 @@ from pknd.formats.html.prose import prose_plugin
 from pknd.formats.html.texts import CODE, WEB, WIDE
 from pknd.formats.html.wordings import as_written
 
-_MOST_CODE_CHARS = 100_000
-_MOST_FORMULA_CHARS = 2_000
+_MAX_CODE_CHARS = 100_000
+_MAX_FORMULA_CHARS = 2_000
 _NEAR_END = 300
-_MOST_NESTING = 120
+_MAX_NESTING = 120
 """Two for each level of a list. The parser drops all that follows a deeper place."""
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
@@ -82,7 +82,7 @@ def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     tokens = _MARKDOWN.parse(
         f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": tasks}
     )
-    if any(token.level >= _MOST_NESTING - 1 for token in tokens):
+    if any(token.level >= _MAX_NESTING - 1 for token in tokens):
         return as_written(text, tasks)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
     # A README often has a line of links or badges above its title.
@@ -113,7 +113,7 @@ def _answer(request: bytes) -> bytes:
 
 
 def _coloured(code: str, language: str | None) -> str:
-    if language and len(code) <= _MOST_CODE_CHARS:
+    if language and len(code) <= _MAX_CODE_CHARS:
         try:
             lexer = get_lexer_by_name(language, stripnl=False)
         except ClassNotFound:
@@ -322,7 +322,7 @@ def _formula(content: str, options: dict[str, Any]) -> str:
     # Few texts have a formula, and the first page of a morning waits for this process.
     from latex2mathml.converter import convert
 
-    if len(content) <= _MOST_FORMULA_CHARS:
+    if len(content) <= _MAX_FORMULA_CHARS:
         try:
             display = "block" if options["display_mode"] else "inline"
             lines = _LINES.sub(lambda end: rf"\{end[1]}{{align*}}", _LINE_SPACE.sub("", content))
@@ -357,9 +357,9 @@ def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
 
 
 def _markdown() -> MarkdownIt:
-    markdown = MarkdownIt(
-        "commonmark", {"html": True, "tasklists": True, "maxNesting": _MOST_NESTING}
-    ).enable(["table", "strikethrough"])
+    markdown = MarkdownIt("commonmark", {"html": True, "tasklists": True, "maxNesting": _MAX_NESTING}).enable(
+        ["table", "strikethrough"]
+    )
     for plugin in (
         front_matter_plugin,
         footnote_plugin,

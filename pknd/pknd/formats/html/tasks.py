@@ -26,7 +26,7 @@ _BUTTON = Markup(
 
 
 @value_class
-class _Task:
+class _TaskLine:
     """A line that looks like a task. `at` is the place of the letter in its box."""
 
     line: int
@@ -61,13 +61,13 @@ def ticked(text: str, name: str, *, done: bool) -> str | None:
     return text if (text[at] != " ") == done else f"{text[:at]}{'x' if done else ' '}{text[at + 1 :]}"
 
 
-def _tasks(text: str) -> dict[str, _Task]:
+def _tasks(text: str) -> dict[str, _TaskLine]:
     alike = defaultdict(list)
     for number, line in enumerate(_LINE.finditer(text)):
         if found := _TASK.match(line[1]):
             words = found[2].strip()
             digest = blake2b(words.encode(errors="replace"), digest_size=6).hexdigest()
-            alike[digest].append(_Task(number, line.start() + found.start(1), words))
+            alike[digest].append(_TaskLine(number, line.start() + found.start(1), words))
     return {
         f"{digest}-{place}-{len(tasks)}": task
         for digest, tasks in alike.items()

@@ -15,7 +15,7 @@ from pknd.base.errors import DomainError
 
 TOO_NEAR = "private-address"
 """Code of an address of the internet that leads into a private network."""
-_MOST_RETRY_SECONDS = 30 * 24 * 3600
+_MAX_RETRY_SECONDS = 30 * 24 * 3600
 """A server that asks for a longer pause has the wrong date."""
 
 
@@ -86,9 +86,9 @@ def broken(host: str, error: Exception) -> FetchError:
 def _retry_after(value: str, date: str) -> int | None:
     """Read seconds, or a date that counts from the date of the same answer."""
     if value.strip().isascii() and value.strip().isdigit():
-        return min(int(value.strip()[:9]), _MOST_RETRY_SECONDS)
+        return min(int(value.strip()[:9]), _MAX_RETRY_SECONDS)
     try:
         seconds = (parsedate_to_datetime(value) - parsedate_to_datetime(date)).total_seconds()
     except (TypeError, ValueError, OverflowError):
         return None
-    return min(max(round(seconds), 0), _MOST_RETRY_SECONDS)
+    return min(max(round(seconds), 0), _MAX_RETRY_SECONDS)

@@ -13,7 +13,7 @@ _VALIDATOR_CHARS = 1024
 
 
 @value_class
-class Version:
+class BodyVersion:
     """The version of a body: its strong ETag or else its date, and its length."""
 
     validator: str
@@ -24,9 +24,9 @@ class Sink(Protocol):
     """Receiver of a body that is too large for memory. It holds the first `received` bytes of `version`."""
 
     received: int
-    version: Version | None
+    version: BodyVersion | None
 
-    async def restart(self, version: Version | None) -> None:
+    async def restart(self, version: BodyVersion | None) -> None:
         """Drop all bytes, since a whole body follows."""
 
     async def write(self, part: bytes) -> None: ...
@@ -42,12 +42,12 @@ def range_headers(sink: Sink) -> dict[str, str]:
     return {"Range": f"bytes={sink.received}-", "If-Range": sink.version.validator}
 
 
-def version_of(headers: Mapping[str, str], size: int | None) -> Version | None:
+def version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion | None:
     """Name the version of a whole body. Return None if its parts could not be told from another's."""
     etag = headers.get("ETag", "")
     validator = etag if etag and not etag.startswith("W/") else headers.get("Last-Modified", "")
     is_plain = validator.isascii() and validator.isprintable() and len(validator) <= _VALIDATOR_CHARS
-    return Version(validator, size) if validator and is_plain and size else None
+    return BodyVersion(validator, size) if validator and is_plain and size else None
 
 
 def check_rest(headers: Mapping[str, str], sink: Sink) -> None:

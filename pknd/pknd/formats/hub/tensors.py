@@ -16,7 +16,7 @@ from pknd.formats.hub.download import ModelError
 
 Floats: TypeAlias = NDArray[np.float32]
 _TYPES = {"F32": "<f4", "F16": "<f2"}
-_MOST_HEADER_BYTES = 1024 * 1024
+_MAX_HEADER_BYTES = 1024 * 1024
 
 
 class Tensors:
@@ -25,7 +25,7 @@ class Tensors:
     def __init__(self, path: Path, prefix: str) -> None:
         self._file = path.open("rb", buffering=0)
         self._stamp = self._stamp_now()
-        length = min(int.from_bytes(self._file.read(8), "little"), _MOST_HEADER_BYTES)
+        length = min(int.from_bytes(self._file.read(8), "little"), _MAX_HEADER_BYTES)
         header = json.loads(self._file.read(length))
         self._header = {name.removeprefix(prefix): entry for name, entry in header.items()}
         self._start = 8 + length

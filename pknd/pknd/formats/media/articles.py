@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.html_markdown import HEADINGS, UNSEEN, Element
 from pknd.formats.media.facts import Facts, packed
 from pknd.formats.media.feed_texts import absolute, html_of, markdown_of
 
-_LEAST_CHARS = 20
+_MIN_PROSE_CHARS = 20
 """A shorter run of text may stand in a menu as well as in the article."""
 _CORE_SHARE = 0.8
 """The innermost element with this share of the text is the article."""
@@ -79,7 +79,7 @@ def _prose_chars(document: Element, prose: str) -> Counter[Element]:
     weights = Counter[Element]()
     for element in reversed(list(document.iter())):
         runs = map(_letters, (element.text, *(child.tail for child in element)))
-        own = sum(len(run) for run in runs if len(run) >= _LEAST_CHARS and run in prose)
+        own = sum(len(run) for run in runs if len(run) >= _MIN_PROSE_CHARS and run in prose)
         weights[element] = own + sum(weights[child] for child in element)
     return weights
 

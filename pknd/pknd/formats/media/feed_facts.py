@@ -8,16 +8,16 @@ from typing import Any
 
 from pkn_protocol.values import value_class
 
-MOST_ENTRIES = 100
+MAX_ENTRIES = 100
 """Newest entries that are read of a feed. Some sites list all that they ever published."""
-MOST_EPISODES = 500
+MAX_EPISODES = 500
 """The same for a podcast, whose old episodes are often listed nowhere else."""
-MOST_TEXT_CHARS = 256 * 1024
+MAX_TEXT_CHARS = 256 * 1024
 """Longest text of an entry; a book in a feed is cut."""
-MOST_ENCLOSURES = 16
-MOST_TRANSCRIPTS = 3
-MOST_TAGS = 32
-MOST_LISTED_FEEDS = 5_000
+MAX_ENCLOSURES = 16
+MAX_TRANSCRIPTS = 3
+MAX_TAGS = 32
+MAX_LISTED_FEEDS = 5_000
 _TIME_MOST = 2**48
 
 
@@ -87,7 +87,7 @@ def unpacked_feed(data: bytes) -> FeedFacts:
         _typed(given["is_feed"], bool),
         _typed(given["title"], str),
         _typed(given["site"], str),
-        tuple(_entry(one) for one in _listed(given["entries"], MOST_EPISODES)),
+        tuple(_entry(one) for one in _listed(given["entries"], MAX_EPISODES)),
         _texts(given["feeds"]),
         _typed(given["older"], int),
         _typed(given["moved_to"], str),
@@ -105,7 +105,7 @@ def unpacked_list(data: bytes) -> list[ListedFeed]:
         ValueError: it is none.
     """
     found = []
-    for one in _listed(json.loads(data), MOST_LISTED_FEEDS):
+    for one in _listed(json.loads(data), MAX_LISTED_FEEDS):
         given = _object(one, ListedFeed)
         found.append(
             ListedFeed(_typed(given["url"], str), _typed(given["title"], str), _texts(given["tags"]))
@@ -122,8 +122,8 @@ def _entry(value: object) -> FeedEntry:
         **{name: _typed(given[name], str) for name in ("id", "url", "title", "text", "author")},
         time=time,
         tags=_texts(given["tags"]),
-        enclosures=tuple(_enclosure(one) for one in _listed(given["enclosures"], MOST_ENCLOSURES)),
-        transcripts=_texts(given["transcripts"])[:MOST_TRANSCRIPTS],
+        enclosures=tuple(_enclosure(one) for one in _listed(given["enclosures"], MAX_ENCLOSURES)),
+        transcripts=_texts(given["transcripts"])[:MAX_TRANSCRIPTS],
     )
 
 
@@ -148,7 +148,7 @@ def _listed(value: object, most: int) -> list[object]:
 
 
 def _texts(value: object) -> tuple[str, ...]:
-    return tuple(_typed(one, str) for one in _listed(value, MOST_LISTED_FEEDS))
+    return tuple(_typed(one, str) for one in _listed(value, MAX_LISTED_FEEDS))
 
 
 def _typed(value: Any, kind: type) -> Any:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.media.feed_facts import MOST_LISTED_FEEDS, MOST_TAGS, ListedFeed, packed_list
+from pknd.formats.media.feed_facts import MAX_LISTED_FEEDS, MAX_TAGS, ListedFeed, packed_list
 from pknd.formats.media.feed_texts import ADDRESS_CHARS, one_line, plain
 
 _COMMENT = re.compile(r"(?<=>)\s*<!--.*?-->", re.DOTALL)
@@ -34,11 +34,11 @@ def read_list(data: bytes) -> bytes:
             continue
         url = _FEED_SCHEME.sub(lambda old: old[1] or "http://", _attribute(tag, "xmlUrl"))[:ADDRESS_CHARS]
         title = one_line(plain(_attribute(tag, "title") or _attribute(tag, "text")))
-        if url and len(found) < MOST_LISTED_FEEDS:
+        if url and len(found) < MAX_LISTED_FEEDS:
             first = found.get(url, ListedFeed(url, title))
             stated = (part.strip(" /") for part in _attribute(tag, "category").split(","))
             names = dict.fromkeys(filter(None, (*first.tags, "/".join(filter(None, folders)), *stated)))
-            found[url] = ListedFeed(url, first.title, tuple(names)[:MOST_TAGS])
+            found[url] = ListedFeed(url, first.title, tuple(names)[:MAX_TAGS])
         if not tag.rstrip().endswith("/>"):
             folders.append("" if url else title)
     return packed_list(list(found.values()))

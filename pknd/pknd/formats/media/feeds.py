@@ -19,12 +19,12 @@ import lxml.html
 from pkn_protocol.media_types import media_type_for
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.feed_facts import (
-    MOST_ENCLOSURES,
-    MOST_ENTRIES,
-    MOST_EPISODES,
-    MOST_TAGS,
-    MOST_TEXT_CHARS,
-    MOST_TRANSCRIPTS,
+    MAX_ENCLOSURES,
+    MAX_ENTRIES,
+    MAX_EPISODES,
+    MAX_TAGS,
+    MAX_TEXT_CHARS,
+    MAX_TRANSCRIPTS,
     Enclosure,
     FeedEntry,
     FeedFacts,
@@ -51,11 +51,11 @@ _TRANSCRIPT = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcri
 _TRANSCRIPT_NAME = "podcasttranscript"
 _TRANSCRIPT_FORMATS = {"vtt": 0, "srt": 1, "x-subrip": 1}
 """By the end of their type or address. WebVTT comes first, since it names speakers."""
-_ENDS_READ = 2 * MOST_ENTRIES
+_ENDS_READ = 2 * MAX_ENTRIES
 _EPISODE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
-_MOST_DEPTH = 5_000
+_MAX_DEPTH = 5_000
 _PLAYED = ("audio", "video")
-_MOST_FOUND = 10
+_MAX_LINKED_FEEDS = 10
 _ALL_TEXT_CHARS = 8 * 1024 * 1024
 
 # Nothing can be loaded later: the process opens no file once it has begun.
@@ -74,7 +74,7 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if "html" in media_type and _FEED_BEGINS.search(data[:_HEAD_BYTES]) is None:
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     entries_xml = data.split(b"</item>")
-    most = MOST_EPISODES if 2 * len(_EPISODE.findall(data)) > len(entries_xml) else MOST_ENTRIES
+    most = MAX_EPISODES if 2 * len(_EPISODE.findall(data)) > len(entries_xml) else MAX_ENTRIES
     ends = max(_ENDS_READ, most + 1)
     if skipped := len(entries_xml[ends:-ends]):
         # Thousands of entries would take too long, and the newest are at one end.
@@ -93,7 +93,7 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     left = _ALL_TEXT_CHARS
     found = []
     for time, one in entries:
-        entry = _xml_entry(one, time, address, base or address, min(left, MOST_TEXT_CHARS))
+        entry = _xml_entry(one, time, address, base or address, min(left, MAX_TEXT_CHARS))
         left -= len(entry.text)
         found.append(replace(entry, transcripts=_transcripts(one, read.feed.get("language") or "", address)))
     older, moved_to = (
@@ -153,7 +153,7 @@ def _transcripts(one: Mapping[str, Any], language: str, base: str) -> tuple[str,
             is_foreign = (stated.get("language") or language)[:2].lower() != language[:2].lower()
             if url and rank != [None, None]:
                 ranks[url] = is_foreign, rank[0] if rank[0] is not None else rank[1]
-    return tuple(sorted(ranks, key=ranks.__getitem__))[:MOST_TRANSCRIPTS]
+    return tuple(sorted(ranks, key=ranks.__getitem__))[:MAX_TRANSCRIPTS]
 
 
 def _caption(one: Mapping[str, Any], part: str) -> str:
@@ -183,8 +183,8 @@ def _json_feed(data: bytes, address: str) -> FeedFacts | None:
         True,
         _title(read),
         base,
-        tuple(_json_entry(one, time, base or address) for time, one in _newest(dated, MOST_ENTRIES)),
-        older=len(dated[MOST_ENTRIES:]),
+        tuple(_json_entry(one, time, base or address) for time, one in _newest(dated, MAX_ENTRIES)),
+        older=len(dated[MAX_ENTRIES:]),
     )
 
 
@@ -212,7 +212,7 @@ def _json_entry(one: Mapping[str, Any], time: int | None, base: str) -> FeedEntr
         id=str(one.get("id") or "")[:ADDRESS_CHARS] or url,
         url=url,
         title=_title(one),
-        text=markdown_of(source[: _ALL_TEXT_CHARS // MOST_ENTRIES], url or base),
+        text=markdown_of(source[: _ALL_TEXT_CHARS // MAX_ENTRIES], url or base),
         author=one_line(", ".join(str(name) for name in names if name)),
         time=time,
         tags=_tags(_values(one.get("tags"))),
@@ -241,7 +241,7 @@ def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
     ]
     links.sort(key=lambda link: "comment" in f"{link.get('title')} {link.get('href')}".lower())
     found = (absolute(link.get("href"), base) for link in links)
-    yield from [one for one in dict.fromkeys(found) if one][:_MOST_FOUND]
+    yield from [one for one in dict.fromkeys(found) if one][:_MAX_LINKED_FEEDS]
 
 
 def _check_depth(data: bytes) -> None:
@@ -254,7 +254,7 @@ def _check_depth(data: bytes) -> None:
     for tag in _TAG.finditer(data):
         if tag[1] is not None:
             depth += -1 if tag[1] else not tag[2]
-            if depth > _MOST_DEPTH:
+            if depth > _MAX_DEPTH:
                 raise ValueError("its tags are nested too deeply")
 
 
@@ -277,7 +277,7 @@ def _title(one: Mapping[str, Any]) -> str:
 
 
 def _tags(given: Any) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(one_line(str(tag)) for tag in given if tag))[:MOST_TAGS]
+    return tuple(dict.fromkeys(one_line(str(tag)) for tag in given if tag))[:MAX_TAGS]
 
 
 def _media_type(stated: object, url: str) -> str:
@@ -295,7 +295,7 @@ def _enclosures(given: Any, base: str) -> tuple[Enclosure, ...]:
             text = str(size or "")
             length = int(text) if text.isascii() and text.isdigit() and len(text) < 14 else 0
             found[address] = Enclosure(address, _media_type(media_type, address), length)
-    return tuple(found.values())[:MOST_ENCLOSURES]
+    return tuple(found.values())[:MAX_ENCLOSURES]
 
 
 def _has_zone(text: str, clock: re.Match[str]) -> bool:

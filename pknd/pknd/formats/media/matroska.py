@@ -12,8 +12,8 @@ from pknd.formats.media.facts import Facts
 _SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO = 0x18538067, 0x1549A966, 0x1654AE6B, 0xAE, 0xE0
 _SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT = 0x2AD7B1, 0x4489, 0x7BA9, 0xB0, 0xBA
 _CLUSTER = 0x1F43B675
-_MOST_ELEMENTS = 4096
-_MOST_TEXT_BYTES = 4096
+_MAX_ELEMENTS = 4096
+_MAX_TEXT_BYTES = 4096
 
 
 def matroska_facts(read: Read, size: int) -> Facts:
@@ -39,13 +39,13 @@ def _collect(read: Read, begin: int, end: int, found: dict[int, bytes]) -> None:
         if kind in (_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO):
             _collect(read, first, last, found)
         elif kind in (_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
-            found.setdefault(kind, read(first, min(last - first, _MOST_TEXT_BYTES)))
+            found.setdefault(kind, read(first, min(last - first, _MAX_TEXT_BYTES)))
 
 
 def _elements(read: Read, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
     """List the elements of a part of a file: kind, first byte of the content, end."""
     at = begin
-    for _ in range(_MOST_ELEMENTS):
+    for _ in range(_MAX_ELEMENTS):
         if at >= end:
             return
         kind, after = _number(read, at, keep_mark=True)

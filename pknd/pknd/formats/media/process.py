@@ -29,7 +29,7 @@ READ, BYTES, FAILED = b"R", b"B", b"F"
 PART = struct.Struct(">QI")
 MEMORY_BYTES = 512 * 1024 * 1024
 SECONDS = 20
-MOST_READ_BYTES = 1024 * 1024
+MAX_READ_BYTES = 1024 * 1024
 _BUFFER_BYTES = 64 * 1024
 
 
@@ -55,7 +55,7 @@ class _Far(io.RawIOBase):
         return at
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
-        count = min(len(buffer), self._size - self._at, MOST_READ_BYTES)
+        count = min(len(buffer), self._size - self._at, MAX_READ_BYTES)
         if count <= 0:
             return 0
         self._pipes.send(READ, PART.pack(self._at, count))

@@ -12,7 +12,7 @@ from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
 from pknd.base.worker import Pipes, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.media.facts import SIDES, Facts, unpacked
-from pknd.formats.media.process import BYTES, FAILED, MOST_READ_BYTES, PART, READ, SECONDS
+from pknd.formats.media.process import BYTES, FAILED, MAX_READ_BYTES, PART, READ, SECONDS
 from pknd.formats.missing_text import Problem
 
 Read = Callable[[int, int], bytes]
@@ -23,10 +23,10 @@ _START_SECONDS = 60
 """A virus scanner reads each library when it is first loaded."""
 _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
-_MOST_FAILURES = 5
+_MAX_LOGGED_FAILURES = 5
 """Lines in the log for one file."""
 _MAX_TRIES = 2
-_MOST_PAGES = 100_000
+_MAX_PAGES = 100_000
 _KINDS = ("image/", "audio/", "video/")
 _OTHERS = frozenset({PDF, "application/ogg"})
 
@@ -91,7 +91,7 @@ class MediaReader:
     def scanned_pages(self, media_type: str, read: Read, size: int) -> list[int] | None:
         """List the numbers of the pages that are pictures; None if that fails. Blocking, for a thread."""
         answer = self.ask({"do": "scanned", "type": media_type, "size": size}, read, size)
-        return [number for number, is_so in enumerate(answer[:_MOST_PAGES], 1) if is_so] if answer else None
+        return [number for number, is_so in enumerate(answer[:_MAX_PAGES], 1) if is_so] if answer else None
 
     def pixels(self, media_type: str, read: Read, size: int, *page: float) -> Pixels | None:
         """Draw a page as `scans.pixels` does; None if that fails. Blocking, for a thread."""
@@ -111,14 +111,14 @@ class MediaReader:
 
         def on_message(pipes: Pipes, letter: bytes, data: bytes) -> None:
             if letter == FAILED:
-                if next(failures) < _MOST_FAILURES:
+                if next(failures) < _MAX_LOGGED_FAILURES:
                     why = data[:100].decode("ascii", "replace")
                     log.event("media.failed", LogLevel.INFO, type=media_type, why=why)
                 return
             if letter != READ or len(data) != PART.size:
                 raise WorkerFailed("the message is of an unknown kind")
             at, count = PART.unpack(data)
-            if count > MOST_READ_BYTES or at + count > size:
+            if count > MAX_READ_BYTES or at + count > size:
                 raise WorkerFailed("the process asked for too much")
             pipes.send(BYTES, read(at, count))
 

@@ -13,12 +13,12 @@ from pknd.formats.media.documents.pdf import FEW_CHARS, is_pictured, opened
 from pknd.formats.media.facts import SIDES
 from pknd.formats.media.parsers import upright
 
-_MOST_PIXELS = 16_000_000
+_MAX_PIXELS = 16_000_000
 """A page of A3 at 300 dots an inch nearly fits."""
 _SCALE = 300 / 72
 """tesseract is trained for 300 dots an inch."""
 _LETTER_PIXELS = 26
-_MOST_SIDE = 32_000
+_MAX_SIDE_PIXELS = 32_000
 """tesseract counts pixels in 16 bits."""
 _SHARP, _SMOOTH = Image.Resampling.NEAREST, Image.Resampling.BICUBIC
 
@@ -49,8 +49,8 @@ def pixels(file: BinaryIO, media_type: str, number: int, angle: float = 0, lette
         scale = min(
             round(_LETTER_PIXELS / letters),
             3,
-            math.sqrt(_MOST_PIXELS / math.prod(picture.size)),
-            _MOST_SIDE / max(picture.size),
+            math.sqrt(_MAX_PIXELS / math.prod(picture.size)),
+            _MAX_SIDE_PIXELS / max(picture.size),
         )
         if scale > 1:
             picture = picture.resize(
@@ -69,7 +69,7 @@ def _ink(picture: Image.Image, step: int) -> Image.Image:
 def _drawn(file: BinaryIO, media_type: str, number: int) -> tuple[Image.Image, str]:
     if media_type == PDF:
         with closing(opened(file)) as document, closing(document[number - 1]) as page:
-            scale = min(_SCALE, math.sqrt(_MOST_PIXELS / math.prod(page.get_size())))
+            scale = min(_SCALE, math.sqrt(_MAX_PIXELS / math.prod(page.get_size())))
             with closing(page.render(scale, grayscale=True, may_draw_forms=False)) as bitmap:
                 return bitmap.to_pil().convert("L"), page.get_textpage().get_text_range()
     with Image.open(file) as picture:
@@ -80,6 +80,6 @@ def _drawn(file: BinaryIO, media_type: str, number: int) -> tuple[Image.Image, s
             if "16" in picture.mode
             else picture
         )
-        share = math.sqrt(_MOST_PIXELS / math.prod(page.size))
+        share = math.sqrt(_MAX_PIXELS / math.prod(page.size))
         page.thumbnail((page.width * share, page.height * share))
         return upright(page).convert("L"), ""

@@ -24,9 +24,9 @@ _LEGIBLE, _GOOD = 0.35, 0.75
 _SMALL_PIXELS = 16
 _CONTRAST = 40
 """Steps of grey at the edge of a letter. A scanner's grain has fewer."""
-_MOST_POINTS = 20_000
+_MAX_SKEW_POINTS = 20_000
 _SKEWS = np.arange(-20, 20.5, 0.5)
-_LEAST_SKEW = 1.5
+_MIN_SKEW_DEGREES = 1.5
 """Degrees. tesseract copes with less."""
 
 
@@ -75,7 +75,7 @@ class Reading:
     def skew(self) -> float:
         """Find the angle at which the lines of text stand out most, across the page or down it."""
         points = np.argwhere(self._corners)
-        if not len(points := points[:: len(points) // _MOST_POINTS + 1]):
+        if not len(points := points[:: len(points) // _MAX_SKEW_POINTS + 1]):
             return 0
 
         def sharpness(degrees: float) -> int:
@@ -83,7 +83,7 @@ class Reading:
             return int((np.diff(np.bincount((places - places.min() + 0.5).astype(int) // 2)) ** 2).sum())
 
         angle = float(max(_SKEWS, key=lambda skew: max(sharpness(skew), sharpness(skew + 90))))
-        return angle if abs(angle) >= _LEAST_SKEW else 0
+        return angle if abs(angle) >= _MIN_SKEW_DEGREES else 0
 
     def paragraphs(self, *, is_strict: bool = False) -> Iterator[str]:
         """Yield the paragraphs that are no nonsense. Lines stay, since the check for secrets reads them."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from pkn_protocol.file_formats import PDF
-from pkn_protocol.records.recognised import MOST_POSITION, PAGE_PLACES, PARAGRAPH_BYTES, Paragraph
+from pkn_protocol.records.recognised import MAX_POSITION, PAGE_PLACES, PARAGRAPH_BYTES, Paragraph
 from pkn_protocol.text.languages import primary
 from pknd.base.programs import find_program
 from pknd.formats.media.reader import MediaReader, Pixels, Read
@@ -27,7 +27,7 @@ _PACKS = dict(
     )
 )
 """tesseract's name for each language tag."""
-_MOST_OUTPUT_BYTES = 8 * 1024 * 1024
+_MAX_OUTPUT_BYTES = 8 * 1024 * 1024
 _LOCAL_THRESHOLDS = ("-c", "thresholding_method=2", "-c", "thresholding_kfactor=0.15")
 _COVERED, _COVERED_IN_PRINT = 0.95, 0.25
 """The share of a picture's detail that a good reading explains. Printed pages also have figures."""
@@ -83,7 +83,7 @@ class Tesseract:
             draw = partial(self._reader.pixels, media_type, read, size, page)
             name = f"page {page}" if pages != [1] else "it"
             # A later page would cover this one's positions, and no machine would try it again.
-            if end >= MOST_POSITION or (picture := draw()) is None:
+            if end >= MAX_POSITION or (picture := draw()) is None:
                 raise FileFailed(f"{name} is damaged, or too large")
             best, *others = sorted(
                 self._readings(picture, draw, covered),
@@ -125,7 +125,7 @@ class Tesseract:
 
     def _run(self, *arguments: str, given: Sequence[bytes] = ()) -> str:
         with self._runner.running([self._program, *arguments], given) as output:
-            return output.read(_MOST_OUTPUT_BYTES).decode(errors="replace")
+            return output.read(_MAX_OUTPUT_BYTES).decode(errors="replace")
 
 
 def _texts(best: Reading, others: Sequence[Reading], typed: str) -> Iterator[str]:

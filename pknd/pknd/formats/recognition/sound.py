@@ -21,11 +21,11 @@ RATE = 16_000
 COUNT_BYTES = 4
 """Whisper's reply begins with the count of the samples that it is done with."""
 _CHUNK_BYTES = 256 * 1024
-_MOST_INDEX_BYTES = 64 * 1024 * 1024
+_MAX_INDEX_BYTES = 64 * 1024 * 1024
 _FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
 """No playlists, which name other files and addresses."""
 _INPUT = f"-nostdin -v quiet -protocol_whitelist pipe -format_whitelist {_FORMATS} -threads 1 -i pipe:0"
-_MOST_TRACKS = 8
+_MAX_TRACKS = 8
 _SILENT = 32
 """Of 32,768."""
 _CONTAINERS = (b"trak", b"mdia", b"minf", b"stbl")
@@ -96,7 +96,7 @@ def _tracks(runner: Runner, ffmpeg: str, read: Read, size: int) -> list[int]:
     # A spare track comes first. Without any, ffmpeg would take the picture.
     listing = "-f lavfi -i anullsrc -map 1 -map 0:a? -c copy -t 0 -map_metadata:g -1 -f ffmetadata pipe:1"
     with runner.running([ffmpeg, *_INPUT.split(), *listing.split()], _in_order(read, size)) as output:
-        streams = output.read(_CHUNK_BYTES).split(b"\n[STREAM]")[2:][:_MOST_TRACKS]
+        streams = output.read(_CHUNK_BYTES).split(b"\n[STREAM]")[2:][:_MAX_TRACKS]
     if not (languages := [re.findall(rb"\nlanguage=(?!und)(\w+)", stream) for stream in streams]):
         raise NoSound
     return [track for track, language in enumerate(languages) if language in ([], max(languages, key=bool))]
@@ -127,7 +127,7 @@ def _index_for_front(read: Read, size: int) -> bytes:
         if box.kind == b"moov":
             if not is_behind:
                 break
-            if box.end - box.at > _MOST_INDEX_BYTES:
+            if box.end - box.at > _MAX_INDEX_BYTES:
                 raise BadFormat
             index = bytearray(read(box.at, box.end - box.at))
             index[:4] = (len(index) if box.begin - box.at == 8 else 1).to_bytes(4, "big")

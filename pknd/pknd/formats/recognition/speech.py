@@ -43,7 +43,7 @@ PUBLISHED = {
         ),
     )
 }
-_MOST_SECONDS = 12 * 3600
+_MAX_RECORDING_SECONDS = 12 * 3600
 _WINDOW_SECONDS = 900.0
 """Time for one window. It needs a few seconds, but all other programs come first."""
 _IDLE_SECONDS = 60.0
@@ -82,8 +82,8 @@ class Whisper:
         end, problems = start, list[str]()
         heard = windows(self._runner, self._ffmpeg, read, size, start, stop, self._hear, problems.append)
         for first, end, words in heard:
-            if first >= _MOST_SECONDS:
-                raise FileFailed(f"pkn recognises only its first {_MOST_SECONDS // 3600} hours")
+            if first >= _MAX_RECORDING_SECONDS:
+                raise FileFailed(f"pkn recognises only its first {_MAX_RECORDING_SECONDS // 3600} hours")
             text = words.decode(errors="replace")
             yield Step(
                 [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None

@@ -32,13 +32,13 @@ _MEMORY_BYTES = 6 * 1024**3
 _FRAME, _HOP = 400, 160
 _SILENT = 1e-3
 """Sound that never exceeds this share of the full scale is not given to the model."""
-_MOST_NO_SPEECH, _LEAST_LIKELIHOOD, _MOST_COMPRESSION = 0.6, -1.0, 2.4
+_MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4
 """In silence and hum Whisper invents words, or repeats them. These limits are those of its makers."""
-_MOST_INVENTED_BYTES = 60
+_MAX_INVENTED_BYTES = 60
 """Whisper can be sure of a short invention, such as "Thanks for watching!"."""
 _AGAINST_LOOPS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
 """For a second try. In the first they would change what a speaker really says twice."""
-_LEAST_DONE = 3 * RATE
+_MIN_ADVANCE_SAMPLES = 3 * RATE
 """Bounds how often a moment without speech is heard."""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
 _BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
@@ -74,9 +74,9 @@ class Model:
         heard = self.heard(samples)
         sentences = (one for one, _ in groupby(heard.sentences) if not _is_repetition(one))
         text = b" ".join(sentences)
-        is_doubtful = heard.likelihood < _LEAST_LIKELIHOOD or len(text) <= _MOST_INVENTED_BYTES
-        if (heard.no_speech > _MOST_NO_SPEECH and is_doubtful) or _is_repetition(text):
-            return max(heard.done, _LEAST_DONE).to_bytes(COUNT_BYTES, "big")
+        is_doubtful = heard.likelihood < _MIN_LIKELIHOOD or len(text) <= _MAX_INVENTED_BYTES
+        if (heard.no_speech > _MAX_NO_SPEECH and is_doubtful) or _is_repetition(text):
+            return max(heard.done, _MIN_ADVANCE_SAMPLES).to_bytes(COUNT_BYTES, "big")
         return heard.done.to_bytes(COUNT_BYTES, "big") + text
 
     def heard(self, samples: Floats) -> Heard:
@@ -96,7 +96,7 @@ class Model:
                 **options,
             )
             heard = self._read(result, len(samples))
-            if heard.no_speech > _MOST_NO_SPEECH or not _is_repetition(b" ".join(heard.sentences)):
+            if heard.no_speech > _MAX_NO_SPEECH or not _is_repetition(b" ".join(heard.sentences)):
                 break
         return heard
 
@@ -125,7 +125,7 @@ def samples_of(sound: bytes) -> Floats:
 
 
 def _is_repetition(text: bytes) -> bool:
-    return len(text) > _MOST_COMPRESSION * len(zlib.compress(text))
+    return len(text) > _MAX_COMPRESSION * len(zlib.compress(text))
 
 
 def _mel_filters(count: int) -> Floats:

@@ -11,13 +11,13 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import copy_hash
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.copies import body_of
 from pknd.library.links.tables import targets_in
 from pknd.library.sources.returned_items import has_content
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.records.places import folder_key
 from pknd.storage.store.records.states import state_of
 
@@ -25,7 +25,7 @@ from pknd.storage.store.records.states import state_of
 @value_class
 class EarlierCopy:
     state: ItemState
-    base: Held | None
+    base: StoredRecord | None
     """The last version that came from the original. An update replaces it, and so merges with edits."""
     has_drop: bool = False
     """A later version was erased. It may have been an update, whose words must not return."""
@@ -121,7 +121,9 @@ def _unnamed_copy(
     return None
 
 
-def is_current(db: sqlite3.Connection, base: Held, content: Captured, files: Collection[Cid]) -> bool:
+def is_current(
+    db: sqlite3.Connection, base: StoredRecord, content: ParsedContent, files: Collection[Cid]
+) -> bool:
     """Tell whether a copied version has this title, tags and content, and shows these attachments."""
     body = body_of(base)
     return (

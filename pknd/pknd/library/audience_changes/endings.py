@@ -16,7 +16,13 @@ from pknd.library.deleting.plans import Order, erase_item, plan_deletion
 from pknd.library.deleting.retract import Retracting
 from pknd.library.editing.copies import body_of, new_item_draft, notice_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.premises import Premise, goes_on, no_new_links, same_heads, same_remarks
+from pknd.library.publishing.preconditions import (
+    Precondition,
+    goes_on,
+    no_new_links,
+    same_heads,
+    same_remarks,
+)
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
@@ -26,7 +32,7 @@ from pknd.storage.store.records.lookup import notices_before
 from pknd.storage.store.records.states import state_of
 
 
-def premises_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Premise]:
+def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:
     """Expect that nothing changes which a plan copies or deletes."""
     carried = [one.record.item_id for one in plan.annexes.carried] if plan.annexes else []
     deleted = {*plan.retracted, *plan.erased, *carried}
@@ -67,7 +73,7 @@ def last_versions(
         written = {old for one in annexes_of(db, page) for old in body_of(one).was}
         for held in (one for one in annexes.carried if one.record.item_id not in written):
             draft = new_item_draft(env.store, held, annexes.audience, people)
-            drafts.append(replace(draft, is_attached=True).stating(annex=page))
+            drafts.append(replace(draft, is_attached=True).with_fields(annex=page))
     for one in (plan.item, *plan.attachments):
         new = copies[one.id]
         if one.ending is Ending.NOTICE:

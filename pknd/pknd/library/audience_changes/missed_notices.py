@@ -21,7 +21,7 @@ from pknd.library.deleting.kept_drafts import kept_title
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.plans import Act, Erasure
 from pknd.library.editing.copies import new_item_draft
-from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.preconditions import replanning
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.social.trust.own_circles import PRIVATE
@@ -30,7 +30,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.audience_changes import forget_notice, later_items, unchecked_notices
 from pknd.storage.store.records.kept_copies import note_copy
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import state_of
 
 _ARRIVAL_SECONDS = 10.0
@@ -72,9 +72,9 @@ class MissedNotices:
         def keep(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
             for copy in made:
-                note_copy(db, copy.record.id, b"", copy.draft.captured.title, mover, has_moved=True)
+                note_copy(db, copy.record.id, b"", copy.draft.parsed.title, mover, has_moved=True)
 
-        await self._publisher.commit([*made, *await self._erasing.records([erasure])], along=keep)
+        await self._publisher.commit([*made, *await self._erasing.records([erasure])], in_transaction=keep)
 
     def _plan(
         self, db: sqlite3.Connection, cid: Cid
@@ -102,11 +102,11 @@ class MissedNotices:
                 copies.append(self._private_copy(own[edit.head]))
         return Erasure(state, Act.TAKEN_BACK, tuple(held.record for held in own.values())), drafts, copies
 
-    def _private_copy(self, version: Held) -> UnsignedVersion:
+    def _private_copy(self, version: StoredRecord) -> UnsignedVersion:
         """Keep a file, or a text whose new item the user does not have."""
         copy = new_item_draft(self._env.store, version, PRIVATE, self._publisher.people)
-        captured = replace(copy.captured, title=kept_title(copy.captured.title, version.record.item_id))
-        return replace(copy, captured=captured).stating(was=(), handle=None)
+        parsed = replace(copy.parsed, title=kept_title(copy.parsed.title, version.record.item_id))
+        return replace(copy, parsed=parsed).with_fields(was=(), handle=None)
 
 
 def _have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:

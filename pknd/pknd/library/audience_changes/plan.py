@@ -18,9 +18,9 @@ from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_targe
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.formats.capture.files.unreadable import UNREADABLE
+from pknd.formats.capture.parsed_content import CaptureError, ItemKind
 from pknd.library.audience_changes.circle_folders import CircleFolder
 from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
 from pknd.library.deleting.losses import protected_versions
@@ -30,7 +30,7 @@ from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.library.publishing.attachments import MARKUP, attachments_of, is_only_attached, orphaned_attachments
 from pknd.library.publishing.bookmarks import is_feed_entry
-from pknd.library.publishing.premises import Premise
+from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.references import find_item
@@ -44,7 +44,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get, notices_before, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, notices_before, versions
 from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.states import current_version, state_of
 
@@ -65,13 +65,13 @@ class Ending(Enum):
 class ReplacedItem:
     """Item that will be copied for new readers."""
 
-    heads: list[Held]
+    heads: list[StoredRecord]
     ending: Ending
-    done: Held | None  # The copy, if an earlier attempt already made it.
-    outdated: Held | None = None  # The copy of an interrupted move, if the item was edited since.
+    done: StoredRecord | None  # The copy, if an earlier attempt already made it.
+    outdated: StoredRecord | None = None  # The copy of an interrupted move, if the item was edited since.
 
     @property
-    def held(self) -> Held:
+    def held(self) -> StoredRecord:
         return self.heads[0]
 
     @property
@@ -93,17 +93,17 @@ class AudienceChangePlan:
     path: str | None
     attachments: list[ReplacedItem]
     targets: dict[str, bytes]  # where each link in the new text leads
-    unreadable: list[Held]  # linked items that the new readers cannot open
+    unreadable: list[StoredRecord]  # linked items that the new readers cannot open
     retracted: list[Cid]  # items to delete, including those left by earlier audience changes
     rank: str | None = None
     erased: tuple[Cid, ...] = ()  # items that an admin erases: attachments first, and the item itself last
     annexes: AnnexPlan | None = None
     source: bytes | None = None  # names the original in a folder's copy
-    base: Held | None = None  # the version of an earlier copy that this one updates
-    premises: tuple[Premise, ...] = ()
+    base: StoredRecord | None = None  # the version of an earlier copy that this one updates
+    preconditions: tuple[Precondition, ...] = ()
 
 
-def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
+def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> StoredRecord:
     """Find the current version of an item. Raises DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
@@ -126,7 +126,7 @@ def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Hel
 def plan_audience_change(
     db: sqlite3.Connection,
     files: BlockFiles,
-    held: Held,
+    held: StoredRecord,
     text: str,
     asked: ReadersRequest,
     people: PeopleView,
@@ -169,15 +169,15 @@ def plan_audience_change(
         others = [cid for cid in linked.values() if cid not in {old, *(one.id for one in attachments)}]
         attachments += _circle_attachments(db, state, others, now, erased)
     following = {one.item for one in folder.items} if folder is not None and not asked.keep else set()
-    along = {one.id for one in attachments}
+    attachment_ids = {one.id for one in attachments}
     # The others were found by name among the user's items, perhaps for a link that a colleague wrote.
     stated = {cid for one in item.heads for cid in linked_ids(db, one.record)}
     targets: dict[str, bytes] = {}
-    unreadable: dict[Cid, Held] = {}
+    unreadable: dict[Cid, StoredRecord] = {}
     team = followed_team(people.circles.get(now))  # A section's people are in its team too.
     for href, cid in linked.items():
         targets[href] = ITSELF if cid == old else cid
-        if cid == old or cid in along or (cid in stated and not is_wider):
+        if cid == old or cid in attachment_ids or (cid in stated and not is_wider):
             continue
         if cid in following:
             targets[href] = short_id(cid)
@@ -278,7 +278,7 @@ def _by_name(href: str) -> bytes:
 
 
 def _replaced_item(
-    db: sqlite3.Connection, held: Held, now: str, ending: Ending, *, is_attachment: bool = False
+    db: sqlite3.Connection, held: StoredRecord, now: str, ending: Ending, *, is_attachment: bool = False
 ) -> ReplacedItem:
     """Plan to copy one item for the audience `now`. `ending` says what happens to the original.
 
@@ -301,7 +301,7 @@ def _replaced_item(
     return ReplacedItem(heads, ending, None)
 
 
-def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> Ending:
+def _ending(db: sqlite3.Connection, held: StoredRecord, now: str, people: PeopleView) -> Ending:
     had = held.record.audience or PUBLIC
     if name_in(had) is not None and had not in people.circles:
         return Ending.STAYS
@@ -343,7 +343,7 @@ def _attachments(
     return found
 
 
-def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> None:
+def _check_origin(db: sqlite3.Connection, held: StoredRecord, now: str, people: PeopleView) -> None:
     """Refuse to share an excerpt more widely if it may quote another person's non-public text."""
     while (source := body_of(held).derived_from) is not None:
         origin = get(db, source)

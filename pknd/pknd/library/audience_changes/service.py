@@ -19,7 +19,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
@@ -29,7 +29,7 @@ from pknd.library.audience_changes.endings import (
     last_versions,
     left_attachments,
     note_on_former,
-    premises_of,
+    preconditions_of,
 )
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
@@ -54,7 +54,7 @@ from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.premises import replanning, same_heads
+from pknd.library.publishing.preconditions import replanning, same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
@@ -65,7 +65,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
@@ -93,7 +93,7 @@ class ItemReaders:
 
     async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
         store, people, now = self._env.store, self._publisher.people, self._env.now()
-        plan, captured = await self._planned(ref, request)
+        plan, parsed = await self._planned(ref, request)
         _check_scope(plan, scopes)
         if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
             said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
@@ -104,8 +104,8 @@ class ItemReaders:
         if request.dry_run:
             return told
         if not request.confirmed:
-            await self._check_harmless(plan)
-        return replace(told, published=await self._published(plan, captured))
+            await self._require_confirmation(plan)
+        return replace(told, published=await self._published(plan, parsed))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
@@ -114,9 +114,9 @@ class ItemReaders:
         plans, moved, left, current = [], [], [], 0
 
         async def move(item: Cid, scopes: set[object]) -> Published:
-            plan, captured = await self._planned(cid_text(item), request, folder)
+            plan, parsed = await self._planned(cid_text(item), request, folder)
             _check_scope(plan, scopes)
-            return await self._published(plan, captured)
+            return await self._published(plan, parsed)
 
         @contextmanager
         def or_leave(item: Cid, title: str) -> Iterator[None]:
@@ -170,7 +170,7 @@ class ItemReaders:
 
     async def _planned(
         self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
-    ) -> tuple[AudienceChangePlan, Captured]:
+    ) -> tuple[AudienceChangePlan, ParsedContent]:
         """Plan one item's audience change, download the content to copy, and scan it for secrets."""
         store, people = self._env.store, self._publisher.people
         held, state = await store.read(
@@ -178,13 +178,13 @@ class ItemReaders:
         )
         await self._need(held)
         await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
-        captured = await asyncio.to_thread(stored, store, held, people)
-        text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
+        parsed = await asyncio.to_thread(stored, store, held, people)
+        text = await asyncio.to_thread(without_comments, parsed.text or "", parsed.media_type)
 
         def work(db: sqlite3.Connection) -> AudienceChangePlan:
             same_heads(state)(db)
             plan = plan_audience_change(db, store.files, held, text, request, people, folder)
-            return replace(plan, premises=tuple(premises_of(db, plan)))
+            return replace(plan, preconditions=tuple(preconditions_of(db, plan)))
 
         plan = await store.read(work)
         if widens(plan.item.audience, plan.audience, people):
@@ -202,15 +202,15 @@ class ItemReaders:
                     await self._items.contents.bring(version, _FETCH_SECONDS)
             for annex in plan.annexes.carried:
                 await self._need(annex)
-        return plan, captured
+        return plan, parsed
 
-    async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
+    async def _published(self, plan: AudienceChangePlan, parsed: ParsedContent) -> Published:
         record, notes = await self._apply(plan)
         if plan.base is not None:
             notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
-        return await self._items.told(record, lambda _: (*notes_on(captured), *notes))
+        return await self._items.told(record, lambda _: (*notes_on(parsed), *notes))
 
-    async def _check_harmless(self, plan: AudienceChangePlan) -> None:
+    async def _require_confirmation(self, plan: AudienceChangePlan) -> None:
         for one in (plan.item, *plan.attachments):
             title = repr(body_of(one.held).title)
             check_widening(self._publisher.people, title, one.audience, plan.audience, confirmed=False)
@@ -228,12 +228,12 @@ class ItemReaders:
 
         def copy(one: ReplacedItem) -> Record:
             draft = self._draft(plan, one, new)
-            notes.extend(f"{draft.captured.title!r}: {note}" for note in self._items.note_on_place(draft))
+            notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.note_on_place(draft))
             records.append(made := publisher.make_file(draft))
             return made.record
 
         def end(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
-            for check in plan.premises:
+            for check in plan.preconditions:
                 check(db)  # An outdated plan may lack the records that are read here.
             notes.extend(note_on_former(db, people, plan))
             drafts = last_versions(db, self._env, people, plan, copies)
@@ -245,7 +245,7 @@ class ItemReaders:
         drafts, deleted = await store.read(end)
         records += await publisher.sign(drafts)
         records += await erasing.records(deleted)
-        await publisher.commit(records, *plan.premises)
+        await publisher.commit(records, *plan.preconditions)
         if deleted:
             await store.erase_traces()
         return copies[plan.item.id], notes
@@ -254,28 +254,28 @@ class ItemReaders:
         store, people = self._env.store, self._publisher.people
         draft = new_item_draft(store, one.held, plan.audience, people)
         if one is not plan.item:
-            return replace(draft, is_attached=True).stating(handle=None)
+            return replace(draft, is_attached=True).with_fields(handle=None)
         targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
             cid: Cid(to) for href, to in targets.items() if (cid := named_item(href)) and len(to) == len(cid)
         }
-        captured = replace(with_ids(draft.captured, ids), kind=plan.kind)
-        targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(captured)}
-        draft = replace(draft, captured=captured, targets=targets).stating(path=plan.path, rank=plan.rank)
+        parsed = replace(with_ids(draft.parsed, ids), kind=plan.kind)
+        targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(parsed)}
+        draft = replace(draft, parsed=parsed, targets=targets).with_fields(path=plan.path, rank=plan.rank)
         if one.outdated is not None:
             # It merges with what the new readers have written since.
             draft = replace(draft, item=one.outdated.record.id, replaces=(one.outdated.record.id,))
         if plan.base is not None:
             replaces = store.read_now(partial(replaced_with, bases=[plan.base.record.id]))
             draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
-            draft = draft.stating(path=None, rank=None)
-        draft, body = draft.stating(source=plan.source, copied=plan.source is not None), body_of(one.held)
+            draft = draft.with_fields(path=None, rank=None)
+        draft, body = draft.with_fields(source=plan.source, copied=plan.source is not None), body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
             # Only an own origin may be hidden from the new readers. Another's limits later changes too.
             if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
-                draft = draft.stating(derived_from=source, links=origin_of(body))
-        return draft.stating(was=(), handle=None) if one.ending is Ending.STAYS else draft
+                draft = draft.with_fields(derived_from=source, links=origin_of(body))
+        return draft.with_fields(was=(), handle=None) if one.ending is Ending.STAYS else draft
 
     def _check_file(self, db: sqlite3.Connection, item: Item) -> None:
         if item.payload is None or item.payload.size > _SECRET_BYTES:
@@ -298,7 +298,7 @@ class ItemReaders:
             if one.shown and payload is not None and is_text(payload) and left > 0:
                 await self._items.contents.bring(one, left)
 
-    async def _need(self, held: Held) -> None:
+    async def _need(self, held: StoredRecord) -> None:
         if body_of(held).payload is not None:
             await self._items.contents.need(held, _FETCH_SECONDS)
 

@@ -12,7 +12,7 @@ from pknd.library.deleting.annexes import annexes_of, shared_remarks
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 @value_class
@@ -22,9 +22,9 @@ class AnnexPlan:
     audience: str
     new_readers: frozenset[AuthorId]
     """The section's members who could not read the signatures and comments."""
-    carried: tuple[Held, ...]
+    carried: tuple[StoredRecord, ...]
     """Annexes of an earlier move that are copied for `audience`, and then deleted."""
-    left: tuple[Held, ...]
+    left: tuple[StoredRecord, ...]
 
 
 def plan_annexes(

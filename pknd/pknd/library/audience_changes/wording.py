@@ -14,8 +14,8 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_below
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
 from pknd.library.deleting.annexes import shared_remarks, signed_texts
@@ -35,14 +35,14 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.lookup import Held, notices_before, versions
+from pknd.storage.store.records.lookup import StoredRecord, notices_before, versions
 from pknd.storage.store.records.places import is_blank_front
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import came_of_file
 
-_MOST_NAMED = 10
+_MAX_LISTED_NAMES = 10
 _REFERENCE_CHARS = 10
 
 
@@ -324,8 +324,10 @@ def _past(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, 
 
 
 def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView) -> Iterator[str]:
-    if along := [one.held for one in plan.attachments if one.ending in (Ending.NOTICE, Ending.RETRACTED)]:
-        yield f"attachments that go along: {_titles(along)}"
+    if moved_files := [
+        one.held for one in plan.attachments if one.ending in (Ending.NOTICE, Ending.RETRACTED)
+    ]:
+        yield f"attachments that go along: {_titles(moved_files)}"
     if copied := [one.held for one in plan.attachments if one.ending is Ending.STAYS]:
         yield f"attachments that are copied, since they are still needed where they are: {_titles(copied)}"
         if any(file_of(db, one.record.item_id) for one in copied):
@@ -348,9 +350,9 @@ def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView)
         yield f"attachments that are deleted with the old versions: {_titles(gone)}"
 
 
-def _titles(items: Iterable[Held]) -> str:
+def _titles(items: Iterable[StoredRecord]) -> str:
     return _few([f'"{body_of(one).title}"' for one in items])
 
 
 def _few(names: list[str]) -> str:
-    return short_list(names, _MOST_NAMED)
+    return short_list(names, _MAX_LISTED_NAMES)

@@ -15,12 +15,12 @@ from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
 from pknd.formats.capture.syntax.transcripts import spoken_excerpt
 from pknd.formats.missing_text import Problem
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _READ_BYTES = 8192
 
 
-def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
+def excerpt_here(db: sqlite3.Connection, held: StoredRecord) -> str:
     """Return the short preview text to show for an item.
 
     For an office document, prefer the text that this machine extracted. Otherwise use the record's excerpt.

@@ -20,7 +20,7 @@ _READ_CHARS = 20_000
 _SAMPLES = 32
 _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
-_LEAST_SHARE = 0.65
+_MIN_MATCH_RATIO = 0.65
 _ADDED_PHRASES = 20
 """A matching text may be twice as long as the indexed text, plus this many phrases.
 
@@ -65,6 +65,6 @@ class Fingerprints(Generic[_T]):
         hashes, found = set(_hashes(text)), []
         for number, hits in Counter(at for one in hashes for at in self._having.get(one, ())).items():
             size, samples, value = self._texts[number]
-            if hits >= _LEAST_SHARE * samples and len(hashes) <= 2 * size + _ADDED_PHRASES:
+            if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _ADDED_PHRASES:
                 found.append(value)
         return found

@@ -15,11 +15,11 @@ from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.matching import LineMatcher, TooDifferent
-from pknd.formats.capture.captured import WHOLE_NOTE_BYTES, Captured, CaptureError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.media_types import text_type
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.parsed_content import WHOLE_NOTE_BYTES, CaptureError, ParsedContent
 from pknd.formats.capture.syntax.comments import (
     HTML,
     MARKDOWN,
@@ -34,7 +34,7 @@ from pknd.formats.capture.syntax.comments import (
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import last_by
 
@@ -56,31 +56,31 @@ def split(data: bytes, media_type: str | None, *, as_before: bool = False) -> tu
     return (bytes(shared) + text[done:].encode("utf-8", "surrogateescape") if found else data), found
 
 
-def for_others(captured: Captured, *, as_before: bool = False) -> tuple[Captured, list[Insertion]]:
+def for_others(parsed: ParsedContent, *, as_before: bool = False) -> tuple[ParsedContent, list[Insertion]]:
     """Take the hidden comments, such as `<!-- -->`, out of content that is about to be shared. Blocking.
 
     Raises:
         CaptureError: the file cannot be read.
     """
-    path = captured.path
+    path = parsed.path
     # A large text in another encoding is captured as bytes.
-    kind = text_type(path.name) if path is not None and captured.text is None else captured.media_type
+    kind = text_type(path.name) if path is not None and parsed.text is None else parsed.media_type
     if kind not in (MARKDOWN, HTML):
-        return captured, []
+        return parsed, []
     data, found = split(
-        captured.data or b"" if path is None else _read_if_marked(path), kind, as_before=as_before
+        parsed.data or b"" if path is None else _read_if_marked(path), kind, as_before=as_before
     )
     if not found:
-        return captured, []
-    title, excerpt = captured.title, captured.excerpt
+        return parsed, []
+    title, excerpt = parsed.title, parsed.excerpt
     for _, comment in found:
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
     if excerpt and kind == MARKDOWN:
-        excerpt = None if as_before else _shared_excerpt(captured.text or "", excerpt)
+        excerpt = None if as_before else _shared_excerpt(parsed.text or "", excerpt)
     shared = replace(
-        captured,
+        parsed,
         title=title,
-        text=None if captured.text is None else data.decode("utf-8-sig", "replace"),
+        text=None if parsed.text is None else data.decode("utf-8-sig", "replace"),
         excerpt=excerpt,
         data=data,
         path=None,
@@ -106,9 +106,9 @@ def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
     return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
 
 
-def former_comments(captured: Captured) -> set[bytes]:
+def former_comments(parsed: ParsedContent) -> set[bytes]:
     """Collect the passages that pkn 0.4.0 hid, and that are no comments today."""
-    text = (captured.text or "") if captured.media_type == MARKDOWN else ""
+    text = (parsed.text or "") if parsed.media_type == MARKDOWN else ""
     spans = former_comment_spans(text)
     if not spans:
         return set()
@@ -134,7 +134,7 @@ def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
     return inserted(text.encode(), found).decode("utf-8", "replace") if found else text
 
 
-def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
+def own_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord, text: str, me: AuthorId) -> str:
     """Put the user's hidden comments, such as `<!-- -->`, back into a shared text."""
     if held.record.author == me:
         return as_written(db, held.record, text)
@@ -142,7 +142,7 @@ def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, m
 
 
 def with_earlier_comments(
-    db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
+    db: sqlite3.Connection, files: BlockFiles, bases: Sequence[StoredRecord], text: str, me: AuthorId
 ) -> str:
     """Copy the user's hidden comments (`<!-- -->`) from an item's earlier versions into its edited `text`."""
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ? LIMIT 1"

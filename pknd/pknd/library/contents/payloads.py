@@ -20,9 +20,9 @@ from pkn_protocol.records.payload import (
 )
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
 from pknd.library.contents.hidden_comments import for_others
 from pknd.library.contents.media_texts import opened
@@ -63,7 +63,7 @@ def same_payload(version: Record) -> PlannedPayload:
 
 
 def plan_payload(
-    captured: Captured, *, sealed: bool, random_bytes: Callable[[int], bytes], traces: bool
+    parsed: ParsedContent, *, sealed: bool, random_bytes: Callable[[int], bytes], traces: bool
 ) -> PlannedPayload | None:
     """Split content into hashed blocks. Return None if there is no content. Blocking.
 
@@ -73,29 +73,29 @@ def plan_payload(
         CaptureError: the file cannot be read, or changed while it was read.
     """
     key = random_bytes(PAYLOAD_KEY_BYTES) if sealed else None
-    if captured.path is not None:
-        planned = _plan_file(captured.path, captured.media_type, key, traces=traces)
-        return replace(planned, is_copied=captured.is_copied)
-    if captured.data is None:
+    if parsed.path is not None:
+        planned = _plan_file(parsed.path, parsed.media_type, key, traces=traces)
+        return replace(planned, is_copied=parsed.is_copied)
+    if parsed.data is None:
         return None
-    data = captured.data if traces else without_traces(captured.data)
+    data = parsed.data if traces else without_traces(parsed.data)
     leaves = cut(data, key=key)
     entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in leaves]
     root, manifests = build_tree(entries)
-    payload = Payload(captured.media_type, len(data), root, key)
+    payload = Payload(parsed.media_type, len(data), root, key)
     return PlannedPayload(
         payload, (*((e.cid, leaf) for e, leaf in zip(entries, leaves, strict=True)), *manifests)
     )
 
 
-def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
+def is_content_of(parsed: ParsedContent, payload: Payload, *, traces: bool) -> bool:
     """Tell whether a file or text is the same as some already published content. Blocking."""
     # Sealed under the same key, the same content has the same name.
     key = payload.key
     try:
         # Unless `traces` is set, camera metadata and hidden comments do not count.
         plan = plan_payload(
-            captured if traces else for_others(captured)[0],
+            parsed if traces else for_others(parsed)[0],
             sealed=key is not None,
             random_bytes=lambda count: key or bytes(count),
             traces=traces,
@@ -105,22 +105,22 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
     return plan is not None and plan.payload.cid == payload.cid
 
 
-def content_sizes(captured: Captured) -> set[int]:
+def content_sizes(parsed: ParsedContent) -> set[int]:
     """Return a file's possible published sizes: whole, without camera metadata, without hidden comments."""
     try:
-        with opened(captured) as (read, size):
+        with opened(parsed) as (read, size):
             # Whole, without camera metadata, and without hidden comments.
-            return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}
+            return {size, length_of(cleaned(read, size).pieces, size), for_others(parsed)[0].size}
     except (OSError, CaptureError):
-        return {captured.size}
+        return {parsed.size}
 
 
-def keeps_place(captured: Captured) -> bool:
+def keeps_place(parsed: ParsedContent) -> bool:
     """Tell whether a picture or video may still reveal its GPS location after metadata is removed."""
-    if captured.text is not None:
+    if parsed.text is not None:
         return False
     try:
-        with opened(captured) as (read, size):
+        with opened(parsed) as (read, size):
             return tells_place(read, size)
     except OSError:
         return False

@@ -26,9 +26,9 @@ from pknd.formats.missing_text import GAPS, SCANS, Problem, missing_text
 from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.recognition import Job, job_of
+from pknd.storage.store.contents.recognition import RecognitionJob, job_of
 from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
-from pknd.storage.store.records.lookup import Held, get, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get, get_row
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
@@ -36,10 +36,10 @@ SMALL_PIXELS = 480
 SHOWN_CHARS = 1024 * 1024
 """Maximum length of the text shown for a document, about 400 printed pages."""
 _PARTLY_RECOGNISED = "only a part of its words has been recognised"
-_MOST_NAMED = 10
-_MOST_REMEMBERED = 256
+_MAX_LISTED_DOCUMENTS = 10
+_MAX_CACHE_ENTRIES = 256
 """Number of entries in each cache. A thumbnail takes some 20 KB."""
-_MOST_LAYOUTS = 4
+_MAX_LAYOUTS = 4
 """Number of cached HTML renderings of documents. Each may take megabytes.
 
 They are cached because the browser requests a rendering's pictures right after the rendering.
@@ -54,10 +54,10 @@ class Media:
         self._store = store
         self.reader = reader
         self._thread = background_threads(1, "pkn-media")
-        self._facts, self._small = Memo(_MOST_REMEMBERED), Memo(_MOST_REMEMBERED)
-        self._layouts = Memo(_MOST_LAYOUTS)
+        self._facts, self._small = Memo(_MAX_CACHE_ENTRIES), Memo(_MAX_CACHE_ENTRIES)
+        self._layouts = Memo(_MAX_LAYOUTS)
 
-    async def layout(self, held: Held, *, retries: bool = True) -> Facts | None:
+    async def layout(self, held: StoredRecord, *, retries: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
         kind, key = document_of(held.record), held.record.id
         if kind is None or kind.suffixes[0] not in LAID_OUT:
@@ -71,7 +71,7 @@ class Media:
                 slot.keep(found)
         return found
 
-    async def picture(self, held: Held, number: str) -> tuple[str, bytes] | None:
+    async def picture(self, held: StoredRecord, number: str) -> tuple[str, bytes] | None:
         """Return the media type and bytes of picture `number` in a document's HTML rendering."""
         layout = await self.layout(held, retries=False)
         name = {str(at): one for at, one in enumerate(layout.pictures if layout else ())}.get(number, "")
@@ -80,7 +80,7 @@ class Media:
         data = await self._read_now(held, lambda payload, part: self.reader.picture(name, part, payload.size))
         return None if data is None else (kind, data)
 
-    async def facts(self, held: Held) -> Facts:
+    async def facts(self, held: StoredRecord) -> Facts:
         """Return an item's media metadata, such as width. It is empty if the content is unreadable."""
 
         def read(payload: Payload, part: Read) -> Facts | None:
@@ -88,12 +88,12 @@ class Media:
 
         return await self._read(held, self._facts, read) or Facts()
 
-    async def text(self, held: Held) -> str | None:
+    async def text(self, held: StoredRecord) -> str | None:
         """Return the text extracted from a document, if it has any."""
         found = await self.document(held)
         return None if found is None else found.text or None
 
-    async def document(self, held: Held) -> DocumentText | None:
+    async def document(self, held: StoredRecord) -> DocumentText | None:
         """Extract the text of a stored document, such as a PDF."""
         if (kind := document_of(held.record)) is None:
             return None
@@ -108,7 +108,7 @@ class Media:
         # None if the document is not downloaded.
         return await self._read_now(held, read)
 
-    async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
+    async def with_document(self, detail: ItemDetail, held: StoredRecord) -> ItemDetail:
         """Add a file's extracted text and recognised words to the details shown for an item."""
         found = await self.document(held)
         shown = detail if found is None else _with_text(detail, found.text, found.missing_text)
@@ -133,7 +133,7 @@ class Media:
 
         return await self._store.read(work)
 
-    async def small_picture(self, held: Held) -> bytes | None:
+    async def small_picture(self, held: StoredRecord) -> bytes | None:
         """Return a JPEG thumbnail of a picture, or of an audio file's cover."""
 
         def read(payload: Payload, part: Read) -> bytes | None:
@@ -143,7 +143,7 @@ class Media:
 
     async def _read(
         self,
-        held: Held,
+        held: StoredRecord,
         known: Memo,
         read: Callable[[Payload, Read], _Found | None],
     ) -> _Found | None:
@@ -159,7 +159,9 @@ class Media:
             found = slot.keep((await self._read_now(held, read),))
         return found[0]
 
-    async def _read_now(self, held: Held, read: Callable[[Payload, Read], _Found | None]) -> _Found | None:
+    async def _read_now(
+        self, held: StoredRecord, read: Callable[[Payload, Read], _Found | None]
+    ) -> _Found | None:
         item = held.record.body
         payload = item.payload if isinstance(item, Item) else None
         if payload is None or not await self._store.read(lambda db: is_complete(db, held.rowid)):
@@ -208,7 +210,7 @@ def _with_words(db: sqlite3.Connection, detail: ItemDetail, found: DocumentText,
     return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
 
 
-def _outcome(job: Job, words: Recognised) -> RecognitionOutcome | None:
+def _outcome(job: RecognitionJob, words: Recognised) -> RecognitionOutcome | None:
     """Tell what came of a file. Another computer may have read what this one could not."""
     if words.has_gaps or (job.problem and not words.is_complete):
         return RecognitionOutcome(UNREADABLE, job.problem or GAPS)
@@ -218,8 +220,10 @@ def _outcome(job: Job, words: Recognised) -> RecognitionOutcome | None:
 
 
 def _named(db: sqlite3.Connection, rows: list[int]) -> str:
-    items = [held.record.body for row in rows[:_MOST_NAMED] if (held := get_row(db, row)) is not None]
+    items = [
+        held.record.body for row in rows[:_MAX_LISTED_DOCUMENTS] if (held := get_row(db, row)) is not None
+    ]
     names = ", ".join(item.name or item.title for item in items if isinstance(item, Item))
     if len(rows) == 1:
         return names
-    return f"each of {len(rows)} documents ({names}{', ...' if len(rows) > _MOST_NAMED else ''})"
+    return f"each of {len(rows)} documents ({names}{', ...' if len(rows) > _MAX_LISTED_DOCUMENTS else ''})"

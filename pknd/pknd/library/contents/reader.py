@@ -26,7 +26,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged, lost_original
 from pknd.storage.store.contents.reading import opened
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 
 _PUT_BACK = "put the file back, or import it as it is now"
 _TELL_EVERY_S = 0.1
@@ -35,7 +35,7 @@ _GLANCE_SECONDS = 0.01
 """A shorter wait only starts the download, and does not count as the one wait for a text."""
 _ABSENT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
-_MOST_WAITED = 1000
+_MAX_TIMED_OUT_IDS = 1000
 """Number of timed-out text downloads to remember. A forgotten text is waited for once more."""
 
 
@@ -48,9 +48,9 @@ class ContentReader:
         self._env = env
         self._fetcher = fetcher
         self._online = online  # Lists the connected people.
-        self._waited: deque[Cid] = deque(maxlen=_MOST_WAITED)
+        self._waited: deque[Cid] = deque(maxlen=_MAX_TIMED_OUT_IDS)
 
-    async def bring(self, held: Held, timeout_s: float) -> bool:
+    async def bring(self, held: StoredRecord, timeout_s: float) -> bool:
         """Download an item's content. Tell whether the download finished within `timeout_s`.
 
         Raises:
@@ -62,7 +62,7 @@ class ContentReader:
         # After a timeout, the download continues in the background.
         return await self._fetcher.fetch(held, timeout_s)
 
-    async def bring_once(self, held: Held, timeout_s: float) -> bool:
+    async def bring_once(self, held: StoredRecord, timeout_s: float) -> bool:
         """Download content that the caller can do without, and tell whether it has arrived.
 
         Only the first call for a version waits, for up to `timeout_s`. Later calls return at once.
@@ -76,11 +76,11 @@ class ContentReader:
             self._waited.append(held.record.id)
         return is_there
 
-    def problem(self, held: Held) -> str:
+    def problem(self, held: StoredRecord) -> str:
         """Say why a go-between did not bring an item's content, if one was asked."""
         return self._fetcher.problems.get(held.record.id, "")
 
-    async def need(self, held: Held, timeout_s: float) -> None:
+    async def need(self, held: StoredRecord, timeout_s: float) -> None:
         """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
         if not await self.bring(held, timeout_s):
             raise _unreachable(None, self.problem(held))
@@ -134,7 +134,9 @@ class ContentReader:
                 fetching.goes_on, complete = True, False  # It continues in the background.
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
 
-    async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
+    async def _look_at_original(
+        self, held: StoredRecord, *, reads_again: bool = True
+    ) -> OriginalChanged | None:
         """Check that the file from which the user published an item is still there and unchanged."""
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
@@ -145,14 +147,14 @@ class ContentReader:
             raise _unreachable(lost)
         return lost
 
-    async def _let_go_of_spoiled(self, held: Held) -> bool:
+    async def _let_go_of_spoiled(self, held: StoredRecord) -> bool:
         """Delete an item's damaged blocks so that they are downloaded again. Return True if it had any."""
         files = self._env.store.files
         if not files.spoiled:
             return False
         return bool(await self._env.store.write(lambda db: let_go_of_spoiled(db, files, record=held.rowid)))
 
-    async def _item(self, ref: str) -> tuple[Held, Item, Payload]:
+    async def _item(self, ref: str) -> tuple[StoredRecord, Item, Payload]:
         held = await self._env.store.read(lambda db: find_item(db, ref))
         item = held.record.body
         if not isinstance(item, Item) or item.payload is None:
@@ -160,7 +162,7 @@ class ContentReader:
         return held, item, item.payload
 
     async def _chunks(
-        self, held: Held, payload: Payload, first: int, last: int, lost: OriginalChanged | None
+        self, held: StoredRecord, payload: Payload, first: int, last: int, lost: OriginalChanged | None
     ) -> AsyncGenerator[bytes, None]:
         """Yield the decrypted bytes of one range of an item's content as they arrive."""
         files = self._env.store.files
@@ -198,7 +200,7 @@ class ContentReader:
         finally:
             ahead.close()
 
-    async def _changed_by_author(self, held: Held) -> DomainError:
+    async def _changed_by_author(self, held: StoredRecord) -> DomainError:
         """Build the error that says that an item's author has changed or removed its file."""
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(

@@ -19,7 +19,7 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import Fingerprints, fingerprint
 from pknd.library.contents.media_texts import opened
 from pknd.social.trust.audiences import at_most, widens
@@ -102,20 +102,20 @@ class SavedFiles:
             texts.append((bytes.fromhex(packed), origin))
         self._texts = Fingerprints(texts)
 
-    def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
+    def limit(self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None) -> str | None:
         """Return the widest audience for a file that may be a saved copy of a non-public item. Blocking.
 
         Return None if there is no limit.
         """
         # A result of None means that there is no limit.
-        if captured.text is not None and not self._exact:
+        if parsed.text is not None and not self._exact:
             return None
         try:
-            with opened(captured) as (read, size):
+            with opened(parsed) as (read, size):
                 head = read(0, _HEAD_BYTES)
         except OSError:
             return PRIVATE
-        origins = self._exact.get(_digest(head, size)) or self._texts.matching(captured.text)
+        origins = self._exact.get(_digest(head, size)) or self._texts.matching(parsed.text)
         if not origins and not head.startswith(MAGIC) and not head.startswith(_BUNDLE, 1):
             return None
         most = at_most(PUBLIC, [audience for audience, _ in origins])

@@ -22,8 +22,8 @@ from pkn_protocol.sign_offs.marks import SignOff, age, sign_off_of
 from pkn_protocol.sign_offs.proof import SUFFIX
 from pkn_protocol.text.passages import squeezed
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.deleting.kept_history import comment_section
@@ -35,7 +35,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.kept import Saved
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
@@ -45,7 +45,7 @@ _ACTS = {READ: "read", APPROVED: "approved"}
 _UNSIGNED = "This copy is not signed. For proof, download the file of signatures, and verify it with pkn.\n"
 
 
-def annexes_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def annexes_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the annexes of a page and of its earlier items, for any audience."""
     linking = "rowid IN (SELECT record FROM link WHERE target = ?)"
     query = f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {linking} AND shown"  # noqa: S608
@@ -66,7 +66,7 @@ def shared_remarks(db: sqlite3.Connection, state: ItemState, now: int) -> list[R
     return [one for one in signatures + comments if state.circle and one.audience == state.circle]
 
 
-def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[Held], list[SignOff]]]:
+def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[StoredRecord], list[SignOff]]]:
     """Yield each signed text of a page whose versions are held, with its sign-offs."""
     circle = state_of(db, item).circle
     for base, said in _by_text(
@@ -99,7 +99,7 @@ def annex_drafts(
         if audience in (PRIVATE, one.record.audience)
     }
     return [
-        replace(one, audience=audience, is_attached=True).stating(annex=new)
+        replace(one, audience=audience, is_attached=True).with_fields(annex=new)
         for one in drafts
         if one.fields.handle not in written
     ]
@@ -141,10 +141,12 @@ def _proof(
         # The unsigned list still names the signers, and a move's plan has warned of this.
         return []
     name = file_name(body_of(versions[0]).title, f"signatures{SUFFIX}")
-    captured = Captured(
+    parsed = ParsedContent(
         ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
-    return [UnsignedVersion(captured, PRIVATE).stating(handle=_handle(b"file", (one.record for one in said)))]
+    return [
+        UnsignedVersion(parsed, PRIVATE).with_fields(handle=_handle(b"file", (one.record for one in said)))
+    ]
 
 
 def _listing(
@@ -175,8 +177,8 @@ def _listing(
     what = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
     title = clipped(f"{what} of {title}", TITLE_BYTES)
     text = "".join((f"{_UNSIGNED}\n" if signers else "This copy is not signed.\n", *signers, *comments))
-    captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(handle=_handle(b"list", remarks))
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=_handle(b"list", remarks))
 
 
 def _handle(kind: bytes, records: Iterable[Record]) -> bytes:

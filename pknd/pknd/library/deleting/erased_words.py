@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
 from pkn_protocol.control.verdicts import mark_note
-from pkn_protocol.pages.history import History, authors_of, body_of, merged_type
+from pkn_protocol.pages.history import VersionHistory, authors_of, body_of, merged_type
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -29,7 +29,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.kept import Saved
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.seen import read_seen
 from pknd.storage.store.records.states import state_of
 
@@ -58,7 +58,7 @@ class ErasedWords:
         records = [one.record for one in saved]
         self.item = records[0].item_id
         drops = [read_drop(one) for one in records if one.kind == DROP]
-        self._history = History([one for one in records if one.is_item], drops)
+        self._history = VersionHistory([one for one in records if one.is_item], drops)
         self._is_complete = all(one.about is None or get(db, one.about) for one in drops)
         self.lost = [one.record for one in saved if self._is_lost(one) and one.record.id not in safe]
         """The user's deleted records, except those whose words are `safe` elsewhere."""
@@ -264,7 +264,10 @@ class ErasedWords:
             version = self._history.versions.get(cid) or self._heads.get(cid)
             self._texts[cid] = (
                 read_text(
-                    self._db, self._files, Held(0, version, 0, False, False, b""), most=SHOWN_TEXT_BYTES
+                    self._db,
+                    self._files,
+                    StoredRecord(0, version, 0, False, False, b""),
+                    most=SHOWN_TEXT_BYTES,
                 )
                 if version is not None and merged_type(version)
                 else None

@@ -18,9 +18,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.library.deleting.plans import Act, Erasure
 from pknd.library.editing.placing import trash_draft
-from pknd.library.publishing.gate import Along, UnsignedRecord
-from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
+from pknd.library.publishing.gate import TransactionStep, UnsignedRecord
+from pknd.library.publishing.preconditions import same_heads
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
@@ -52,35 +52,41 @@ class Erasing:
             await self._store.erase_traces()
 
     async def write(
-        self, plan: Erasure, along: Along | None = None, files: Iterable[Deletion] = ()
+        self, plan: Erasure, in_transaction: TransactionStep | None = None, files: Iterable[Deletion] = ()
     ) -> Record:
         """Carry out a deletion plan, together with those of its files. Return its last record."""
         records = await self.records([*files, plan])
-        stored = await self._publisher.commit(records, along=along)
-        return records[-1].record if isinstance(records[-1], Made) else stored[-1][0]
+        stored = await self._publisher.commit(records, in_transaction=in_transaction)
+        return records[-1].record if isinstance(records[-1], SignedDraft) else stored[-1][0]
 
-    async def records(self, acts: Iterable[Deletion]) -> list[Made | UnsignedRecord]:
+    async def records(self, acts: Iterable[Deletion]) -> list[SignedDraft | UnsignedRecord]:
         """Make the records of some deletions, for one commit."""
-        records: list[Made | UnsignedRecord] = []
+        records: list[SignedDraft | UnsignedRecord] = []
         for act in acts:
             records += await self._records(act) if isinstance(act, Erasure) else [act]
         return records
 
-    async def _records(self, plan: Erasure) -> list[Made | UnsignedRecord]:
-        state, made, premises = plan.state, list[Made](), (same_heads(plan.state), *plan.premises)
+    async def _records(self, plan: Erasure) -> list[SignedDraft | UnsignedRecord]:
+        state, made, preconditions = (
+            plan.state,
+            list[SignedDraft](),
+            (same_heads(plan.state), *plan.preconditions),
+        )
         cleaned = next_level(state, self._now()) if plan.raises_level else None
         if plan.version is not None:
             # An outdated plan may lack its versions, so check it in the snapshot that reads them.
             draft = await self._store.read(partial(self._version, state=state, version=plan.version))
             made = await self._publisher.sign(
-                [replace(draft, premises=premises).stating(cleaned=cleaned, ended=plan.ended)]
+                [replace(draft, preconditions=preconditions).with_fields(cleaned=cleaned, ended=plan.ended)]
             )
         new = made[0].record if made else None
         drafts = await self._store.read(partial(_drafts, plan=plan, new=new, cleaned=cleaned))
         if drafts:
-            along = partial(forget_sources, item=state.item) if plan.is_whole else None
+            in_transaction = partial(forget_sources, item=state.item) if plan.is_whole else None
             by_admin = plan.act in (Act.ERASED, Act.CLEANED)
-            drafts[0] = replace(drafts[0], premises=premises, needs_admin=by_admin, along=along)
+            drafts[0] = replace(
+                drafts[0], preconditions=preconditions, needs_admin=by_admin, in_transaction=in_transaction
+            )
         return [*made, *drafts]
 
     def _version(
@@ -97,7 +103,7 @@ def _drafts(
     fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
     # First, since a drop copies the words that count to the version that stays.
     drafts = [*plan.cleaned_words] + [
-        UnsignedRecord(DROP, state.audience, state.item, named, extra, older_keys=True, premises=())
+        UnsignedRecord(DROP, state.audience, state.item, named, extra, older_keys=True, preconditions=())
         for named, extra in fields
     ]
     # A new version would take the item out of the trash.

@@ -11,11 +11,11 @@ from pkn_protocol.text.passages import squeezed
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.library.deleting.words import Words
 
-_LEAST_CHARS = 3
+_MIN_FRAGMENT_CHARS = 3
 """Shortest fragment of the erased words that counts. A shorter one reveals nothing."""
 _END_CHARS = 20
 """Number of characters at each end of a quote that are compared with the text around the erased words."""
-_MOST_PLACES = 1000
+_MAX_OCCURRENCES = 1000
 _NEAR_CHARS = 500
 
 
@@ -23,14 +23,16 @@ def quoting(remarks: Iterable[Record], words: Words, texts: Iterable[str]) -> It
     """Yield the comments whose quote or its context reveals the words that an admin is erasing.
 
     `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
-    Such a quote counts too, if it has at least `_LEAST_CHARS` characters of the words.
+    Such a quote counts too, if it has at least `_MIN_FRAGMENT_CHARS` characters of the words.
     """
     quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
     if not quotes:
         return
     # A quote has the words as readers see them.
     forms = {
-        form for one in (words.typed, plain_prose(words.typed)) if len(form := _letters(one)) > _LEAST_CHARS
+        form
+        for one in (words.typed, plain_prose(words.typed))
+        if len(form := _letters(one)) > _MIN_FRAGMENT_CHARS
     }
     places = {place for text in texts for place in _places(plain_prose(text), words, forms)}
     for record, quote in quotes:
@@ -46,9 +48,9 @@ def _places(text: str, words: Words, forms: Iterable[str]) -> Iterator[str]:
 
     A snippet adds under `_END_CHARS` characters a side, so any match of that length overlaps the words.
     """
-    reach = _END_CHARS - _LEAST_CHARS
+    reach = _END_CHARS - _MIN_FRAGMENT_CHARS
     if words.are_whole:
-        for hit in islice((one for one in words.hits(text) if not one.is_spared), _MOST_PLACES):
+        for hit in islice((one for one in words.hits(text) if not one.is_spared), _MAX_OCCURRENCES):
             begin, end = hit.pieces[0][0], hit.pieces[-1][1]
             before, after = text[max(begin - _NEAR_CHARS, 0) : begin], text[end : end + _NEAR_CHARS]
             yield _letters(before)[-reach:] + _letters(text[begin:end]) + _letters(after)[:reach]
@@ -56,7 +58,7 @@ def _places(text: str, words: Words, forms: Iterable[str]) -> Iterator[str]:
     text = _letters(text)
     for form in forms:
         at = -1
-        for _ in range(_MOST_PLACES):
+        for _ in range(_MAX_OCCURRENCES):
             if (at := text.find(form, at + 1)) < 0:
                 break
             yield text[max(at - reach, 0) : at + len(form) + reach]

@@ -19,7 +19,7 @@ from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.recognised import is_part, read_part
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import document_of, is_text
-from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
+from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, check_proof
 from pkn_protocol.text.gaps import GAP
 from pkn_protocol.values import value_class
 from pknd.library.deleting.erasing_quotes import quoting
@@ -36,7 +36,7 @@ from pknd.library.deleting.plans import (
 from pknd.library.deleting.words import Words
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.gate import UnsignedRecord, word_drafts
-from pknd.library.publishing.premises import same_remarks
+from pknd.library.publishing.preconditions import same_remarks
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.uploads import with_ids
 from pknd.library.references import exact_ref
@@ -46,13 +46,13 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text, read_whole
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decoded
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
-_MOST_NAMED = 20
+_MAX_LISTED_NAMES = 20
 _QUOTED_CHARS = 120
 _READ_BYTES = 64 * 1024 * 1024
 _FILE_HAS_THEM = (
@@ -106,7 +106,7 @@ def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[s
             found.add(words.cleaned(said.path or said.folder or ""))
     return [
         f"the folder {one!r} has or had the words in its name or title; members keep them after a renaming"
-        for one in sorted(found)[:_MOST_NAMED]
+        for one in sorted(found)[:_MAX_LISTED_NAMES]
     ]
 
 
@@ -169,7 +169,8 @@ def _planned(
     if on_its_way:
         problem = (
             f"an edit by {writers(on_its_way, view)} has the words, and stays until its text has arrived;"
-            f" try again then, or erase that edit whole: {' '.join(map(exact_ref, on_its_way[:_MOST_NAMED]))}"
+            " try again then, or erase that edit whole: "
+            f"{' '.join(map(exact_ref, on_its_way[:_MAX_LISTED_NAMES]))}"
         )
     elif None in texts.values():
         problem = "some of its versions have not arrived, and were not searched; try again later"
@@ -190,7 +191,7 @@ def _planned(
         dropped,
         notes=tuple(told),
         cleaned_words=_cleaned_words(db, state, words, remarks),
-        premises=(same_remarks(db, state.item),),
+        preconditions=(same_remarks(db, state.item),),
     )
     # Its base is gone, and no record names the words that it missed. So no line of a late edit is safe.
     if late := [one for one in versions if one.id in state.late]:
@@ -233,13 +234,13 @@ def _cleaned_words(
     return tuple(word_drafts(held.record, parts))
 
 
-def _is_unread(db: sqlite3.Connection, held: Held) -> bool:
+def _is_unread(db: sqlite3.Connection, held: StoredRecord) -> bool:
     """Tell whether a version's content was not searched whole. Recognition may miss words."""
     payload = body_of(held.record).payload
     if payload is None:
         return False
     if is_text(payload) or payload.type == SIGNATURES_TYPE:
-        return payload.size > (_READ_BYTES if is_text(payload) else MOST_FILE_BYTES)
+        return payload.size > (_READ_BYTES if is_text(payload) else MAX_FILE_BYTES)
     extracted = document_text(db, held.rowid, most=1)
     # Only the current version's text is kept. An earlier one with the same content needs no other.
     if extracted is None and (head := current_version(db, held.record.item_id)):
@@ -282,14 +283,14 @@ def _clean_version(
 
     def draft(store: Store) -> UnsignedVersion:
         made = draft_of(store)
-        captured = made.captured
+        parsed = made.parsed
         name, url = (
-            captured.name and words.cleaned(captured.name),
-            None if words.are_in(captured.url) else captured.url,
+            parsed.name and words.cleaned(parsed.name),
+            None if words.are_in(parsed.url) else parsed.url,
         )
         merged = made.replaces[: len(state.wording.merged)]
         replaces = tuple(dict.fromkeys((*merged, *beside, *made.replaces)))
-        return replace(made, captured=replace(captured, name=name, url=url), replaces=replaces[:REPLACES])
+        return replace(made, parsed=replace(parsed, name=name, url=url), replaces=replaces[:REPLACES])
 
     return draft
 
@@ -314,12 +315,12 @@ def _with_lines(text: str, others: Sequence[str], earlier: Sequence[str], words:
     return text.rstrip("\n") + "\n\n" + "\n".join(lacking) + "\n" if lacking else text
 
 
-def _text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> str | None:
+def _text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -> str | None:
     """Read a version's text, or the text extracted from its file. Return None if the text has not arrived."""
     payload = body_of(held.record).payload
     if payload is not None and is_text(payload):
         return read_text(db, files, held, most=_READ_BYTES)
-    if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MOST_FILE_BYTES:
+    if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MAX_FILE_BYTES:
         return _signed_text(db, files, payload) if is_complete(db, held.rowid) else None
     extracted = document_text(db, held.rowid)
     return "" if extracted is None else extracted.text

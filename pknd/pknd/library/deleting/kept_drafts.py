@@ -12,8 +12,8 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.targets import HANDLE_BYTES
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.deleting.erased_words import ErasedWords
@@ -44,11 +44,11 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[UnsignedVersion]
         return files
     text = "\n\n".join(one.rstrip("\n") for one in (_origin(words.lost[-1], words, people), *sections)) + "\n"
     title = kept_title(words.title("\n".join((*texts, lines))), words.item)
-    captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     parts = bytes([bool(texts), bool(lines), bool(hidden)])
     handle = _handle([parts, *(one.id for one in words.lost)])
-    return [UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(handle=handle), *files]
+    return [UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=handle), *files]
 
 
 def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:
@@ -56,8 +56,8 @@ def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Unsign
     origin = "> You had not published these words when their page was moved or had text erased."
     text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
     title = kept_title(title, item)
-    captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return UnsignedVersion(captured, PRIVATE, is_by_others=True).stating(
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
         handle=_handle([item, text.encode()])
     )
 
@@ -79,8 +79,8 @@ def _file(words: ErasedWords, version: Record) -> UnsignedVersion:
     body = body_of(version)
     title = kept_title(words.own_field(version, body.title), words.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
-    captured = Captured(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
-    return UnsignedVersion(captured, PRIVATE, same_as=version).stating(handle=_handle([version.id]))
+    parsed = ParsedContent(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
+    return UnsignedVersion(parsed, PRIVATE, same_as=version).with_fields(handle=_handle([version.id]))
 
 
 def kept_title(title: str | None, item: Cid) -> str:

@@ -12,21 +12,21 @@ from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.item_names import titled
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import StoredRecord, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import version_numbers
 
 
-def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:
+def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[StoredRecord], list[StoredRecord]]:
     """List the old versions of an item, and the comments on it."""
     heads = state_of(db, item).heads
     old = [
@@ -53,8 +53,8 @@ def history_drafts(
     numbers = version_numbers(found, item, state_of(db, item).late)
     for one in found:
         if one.shown and not is_notice(one.record):
-            captured = stored_text(db, files, one.record)
-            text = "(no text on this machine)" if captured is None else captured.text or ""
+            parsed = stored_text(db, files, one.record)
+            text = "(no text on this machine)" if parsed is None else parsed.text or ""
             sections.append(
                 _section(
                     f"Version {numbers[one.record.id]}", one.record, text, people.name(one.record.author)[0]
@@ -73,8 +73,8 @@ def history_drafts(
         for one in titled(db, title)
         if one.record.audience == PRIVATE and (kept := stored_text(db, files, one.record))
     }
-    captured_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
-    return [UnsignedVersion(one, PRIVATE) for one in captured_texts if one.text not in saved]
+    parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
+    return [UnsignedVersion(one, PRIVATE) for one in parsed_texts if one.text not in saved]
 
 
 def comment_section(comment: Record, text: str, name: str) -> str:

@@ -21,7 +21,7 @@ from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.retract import Retracting
 from pknd.library.publishing.attachments import Attachment
 from pknd.library.publishing.gate import retraction_draft
-from pknd.library.publishing.premises import Overtaken, Premise, same_result
+from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_result
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
@@ -58,7 +58,7 @@ class _Plan:
     `drafts` are still to be published. `written` has the drafts published before, each with its item's id.
     """
 
-    premise: Premise
+    precondition: Precondition
     eraser: AuthorId
     drafts: Sequence[UnsignedVersion]
     written: Sequence[tuple[UnsignedVersion, Cid]]
@@ -109,7 +109,7 @@ class KeptWords:
     async def _try_to_keep(self, item: Cid) -> bool:
         try:
             await self._keep(item)
-        except Overtaken:
+        except WriteConflict:
             return False
         except Exception as error:
             # The records stay saved, and the other items go on.
@@ -130,13 +130,13 @@ class KeptWords:
                     hand_over_content(db, one.draft.same_as, one.record)
             for draft, copy in (*plan.written, *((one.draft, one.record.id) for one in made)):
                 note_copy(
-                    db, copy, draft.fields.handle or b"", draft.captured.title, plan.eraser, plan.has_moved
+                    db, copy, draft.fields.handle or b"", draft.parsed.title, plan.eraser, plan.has_moved
                 )
             put_missed_drafts(db, plan.missed)
             note_drafted(db, plan.late)
             forget_saved(db, item, plan.borrowed)
 
-        await self._publisher.commit(made, plan.premise, along=finish)
+        await self._publisher.commit(made, plan.precondition, in_transaction=finish)
         for file in plan.stranded:
             await self._retracting.withdraw(file)
 
@@ -154,7 +154,7 @@ class KeptWords:
         drafts = kept_drafts(words, self._publisher.people)
         drafts += kept_signatures(db, self._env, self._publisher.people, saved)
         causes = (one.record for one in reversed(saved) if one.record.kind in (DROP, "retraction"))
-        found = [(one, first_copy(db, one.fields.handle or b"", one.captured.title)) for one in drafts]
+        found = [(one, first_copy(db, one.fields.handle or b"", one.parsed.title)) for one in drafts]
         borrowed = words.borrowed()
         return _Plan(
             _no_further_erasure(db, item, borrowed),
@@ -179,12 +179,12 @@ class KeptWords:
         )
         if about is not None:
             draft = retraction_draft(
-                PRIVATE, surplus, extra=seen, along=lambda db: note_copy(db, first, *about)
+                PRIVATE, surplus, extra=seen, in_transaction=lambda db: note_copy(db, first, *about)
             )
             await self._publisher.commit([draft])
 
 
-def _no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Premise:
+def _no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Precondition:
     return same_result(db, lambda db: (saved_records(db, item), [bool(get(db, one)) for one in borrowed]))
 
 

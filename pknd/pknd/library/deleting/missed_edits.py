@@ -14,7 +14,7 @@ from urllib.parse import quote
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.live.drafts import Content
-from pkn_protocol.pages.history import History, body_of, merged_type
+from pkn_protocol.pages.history import VersionHistory, body_of, merged_type
 from pkn_protocol.pages.missed import MissedEdit, find_missed_edits
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of, inserted, read_insertions
@@ -28,7 +28,7 @@ from pknd.library.deleting.plans import is_joint
 from pknd.library.links.tables import targets_in
 from pknd.library.links.targets import named_item
 from pknd.library.publishing.attachments import Attachment, is_only_attached, orphaned_attachments
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.uploads import file_name, with_ids
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.own_circles import PRIVATE
@@ -49,7 +49,7 @@ from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import Saved
 from pknd.storage.store.records.late_versions import late_versions
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import level_of, records_of
 
@@ -63,7 +63,9 @@ class MissedEdits:
         self._drops = drops_of(db, item)
         self._held = [held.record for held in records_of(db, item) if held.record.is_item]
         copies = [copy.record for copy in saved]
-        self._history = History([*(record for record in copies if record.is_item), *self._held], self._drops)
+        self._history = VersionHistory(
+            [*(record for record in copies if record.is_item), *self._held], self._drops
+        )
         causes = {copy.cause for copy in saved}
         self.has_moved = any(
             record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
@@ -149,7 +151,9 @@ class MissedEdits:
                 continue
             if file.owner == people.me and len(file.heads) == 1 and not is_joint(db, people, file):
                 [held] = held_versions(db, file.heads)
-                stranded.append(Attachment(held, body_of(held.record), PRIVATE, premises=(same_heads(file),)))
+                stranded.append(
+                    Attachment(held, body_of(held.record), PRIVATE, preconditions=(same_heads(file),))
+                )
         return stranded
 
     def _content(self, versions: Sequence[Cid]) -> Content | None:
@@ -172,7 +176,10 @@ class MissedEdits:
         if (version := self._history.versions.get(cid)) is None or not merged_type(version):
             return None
         return read_text(
-            self._db, self._env.store.files, Held(0, version, 0, False, False, b""), most=SHOWN_TEXT_BYTES
+            self._db,
+            self._env.store.files,
+            StoredRecord(0, version, 0, False, False, b""),
+            most=SHOWN_TEXT_BYTES,
         )
 
     def _hidden(self, about: Cid) -> list[Record]:

@@ -15,8 +15,8 @@ from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import same_heads
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
+from pknd.library.publishing.preconditions import same_heads
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.view import PeopleView
@@ -31,19 +31,19 @@ class Narrowing:
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store, self._publisher = store, publisher
-        self._copies: list[Made] = []
-        self._notes: dict[Cid, Sequence[Made | UnsignedRecord]] = {}
+        self._copies: list[SignedDraft] = []
+        self._notes: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
         self.new: dict[Cid, Cid] = {}
 
     @property
-    def records(self) -> list[Made | UnsignedRecord]:
+    def records(self) -> list[SignedDraft | UnsignedRecord]:
         return [*self._copies, *(record for records in self._notes.values() for record in records)]
 
     def add(self, attachment: Attachment, audience: str) -> None:
         """Sign one more copy. Blocking. Raises DomainError if a content is missing, or the disk is full."""
         draft = new_item_draft(self._store, attachment.held, audience, self._publisher.people)
         copy = self._publisher.make_file(
-            replace(draft, is_attached=True).stating(links=attachment.item.links)
+            replace(draft, is_attached=True).with_fields(links=attachment.item.links)
         )
         new = self.new | {attachment.held.record.item_id: copy.record.id}
         self._notes |= {
@@ -52,7 +52,7 @@ class Narrowing:
         self._copies.append(copy)
         self.new = new
 
-    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[Made | UnsignedRecord]:
+    def _note(self, item: Cid, new: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
         state = self._store.read_now(partial(state_of, item=item))
         made = self._publisher.make_all(_relinked(self._store, state, new, self._publisher.people))
         if not (made and state.is_trashed):
@@ -74,16 +74,14 @@ def _relinked(
         record, item = held.record, held.record.body
         if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
-        captured = with_ids(stored(store, held, people), new)
-        targets = store.read_now(
-            partial(next_targets, hrefs=hrefs_of(captured), path=None, before=[record.id])
-        )
+        parsed = with_ids(stored(store, held, people), new)
+        targets = store.read_now(partial(next_targets, hrefs=hrefs_of(parsed), path=None, before=[record.id]))
         drafts.append(
             replace(
-                draft_next(note, record, captured, replaced_by(found, [record.id]), has_new_text=False),
+                draft_next(note, record, parsed, replaced_by(found, [record.id]), has_new_text=False),
                 source=next((one.file for one in sources if one.record == record.id), None),
                 targets={href: new.get(Cid(one), one) for href, one in targets.items()},
-                premises=(same_heads(note),),
-            ).stating(links=tuple(new.get(one, one) for one in item.links))
+                preconditions=(same_heads(note),),
+            ).with_fields(links=tuple(new.get(one, one) for one in item.links))
         )
     return drafts

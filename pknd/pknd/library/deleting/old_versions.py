@@ -19,23 +19,23 @@ from pkn_protocol.records.limits import FORMER_NAMES
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.targets import former_names
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
 from pknd.library.deleting.losses import unsigned
 from pknd.library.deleting.plans import Act, Erasure, rewritten
 from pknd.library.deleting.service import Deleting
-from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.preconditions import replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, find_item, find_record, is_old_id
 from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, notices_before, versions
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_row, notices_before, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 
-_MOST_NAMED = 20
+_MAX_ALERTS = 20
 _READ_AT_ONCE = 500
 _COPIES = "readers with an older pkn keep them until they update, and saved copies and backups stay"
 
@@ -100,7 +100,7 @@ class OldVersions:
     def _lost_notes(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
         return tuple(warn_of_lost_notes(db, self._publisher.people, plan.state.item, plan.dropped))
 
-    def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
+    def _quoted(self, db: sqlite3.Connection, items: list[StoredRecord]) -> list[str]:
         """Warn that suggestions and comments still quote lines of the deleted versions."""
         names = defaultdict[str, set[str]](set)
         for held in items:
@@ -115,7 +115,7 @@ class OldVersions:
             for what, who in names.items()
         ]
 
-    async def _drop_before(self, notice: Held) -> tuple[tuple[Record, ...], tuple[str, ...]]:
+    async def _drop_before(self, notice: StoredRecord) -> tuple[tuple[Record, ...], tuple[str, ...]]:
         """Delete and return the user's versions that remain under an item's old id after an audience change.
 
         `notice` is the "This has moved" version that points to the new id. It is kept.
@@ -141,12 +141,12 @@ class OldVersions:
         )
         for at in range(0, len(rows), _READ_AT_ONCE):
             found |= await store.read(partial(self._with_comments, rows=rows[at : at + _READ_AT_ONCE]))
-        alerts = [shared_comments_alert(item, title) for item, title in list(found.items())[:_MOST_NAMED]]
+        alerts = [shared_comments_alert(item, title) for item, title in list(found.items())[:_MAX_ALERTS]]
         if more := len(found) - len(alerts):
             alerts.append(Alert("hidden-comments", f"{more} more texts were shared with hidden comments"))
         return alerts
 
-    def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, Held, list[Held]]:
+    def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, StoredRecord, list[StoredRecord]]:
         """Plan to delete the user's old versions of the item `ref`.
 
         Return (the plan, the current version, the versions by other authors).
@@ -184,7 +184,7 @@ class OldVersions:
             and self._shares_comments(db, held)
         }
 
-    def _shares_comments(self, db: sqlite3.Connection, held: Held) -> bool:
+    def _shares_comments(self, db: sqlite3.Connection, held: StoredRecord) -> bool:
         payload = held.record.body.payload if isinstance(held.record.body, Item) else None
         if payload is None or payload.type not in (MARKDOWN, HTML) or held.record.audience == PRIVATE:
             return False

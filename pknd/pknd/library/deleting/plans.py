@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
-from pkn_protocol.pages.history import History, body_of, merged_type
+from pkn_protocol.pages.history import VersionHistory, body_of, merged_type
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
@@ -19,8 +19,8 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import ABOUT_KINDS, ENDED_ERASED, Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.deleting.losses import (
     SIGNED_STAYS,
     all_remarks,
@@ -33,7 +33,7 @@ from pknd.library.deleting.losses import (
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import Premise, same_remarks
+from pknd.library.publishing.preconditions import Precondition, same_remarks
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.file_versions import source_hash_of
@@ -45,7 +45,7 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.drops import dropped_versions, drops_of
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
@@ -105,7 +105,7 @@ class Erasure:
     warnings: tuple[str, ...] = ()
     cleaned_words: tuple[UnsignedRecord, ...] = ()
     """The recognised words that take the place of dropped ones."""
-    premises: tuple[Premise, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
     """What must not change until it is stored, beside the heads of `state`."""
 
     @property
@@ -151,7 +151,7 @@ def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def plan_deletion(
-    db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, order: Order
+    db: sqlite3.Connection, held: StoredRecord, state: ItemState, view: PeopleView, order: Order
 ) -> Erasure | None:
     """Plan how to delete `held`, an item or a remark in a circle, such as by trashing or erasing it.
 
@@ -190,14 +190,14 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     """Plan an admin's erasure of a whole item. With `view`, add a message naming the affected authors."""
     versions, remarks = _versions(db, state), remarks_in(db, state)
     kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
-    captured = replace(
+    parsed = replace(
         capture_markdown(PLACEHOLDER_TEXT, fallback_title=PLACEHOLDER_TITLE),
         kind=kind,
         title=PLACEHOLDER_TITLE,
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
     # Unlike a next version, the placeholder keeps no field of the erased ones but the hash of their file.
-    draft = UnsignedVersion(captured, state.audience or PUBLIC, state.item, replaces).stating(
+    draft = UnsignedVersion(parsed, state.audience or PUBLIC, state.item, replaces).with_fields(
         source=source_hash_of(db, state)
     )
     notes: tuple[str, ...] = ()
@@ -212,7 +212,7 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
         lambda _: draft,
         trashes=True,
         ended=ENDED_ERASED,
-        premises=(same_remarks(db, state.item),),
+        preconditions=(same_remarks(db, state.item),),
         notes=notes,
     )
 
@@ -237,7 +237,7 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
     if plan.raises_level and len(state.wording.merged) == 1 and _has_own_text(db, state):
         # A colleague may have merged the current version with one that has the words. That must be late.
         copy = rewritten(db, state, view, EditRequest())
-        return replace(plan, version=lambda store: copy(store).stating(joined=True))
+        return replace(plan, version=lambda store: copy(store).with_fields(joined=True))
     if len(state.wording.merged) < 2:
         return replace(plan, about=next(iter(state.wording.merged), None))
     return replace(plan, version=rewritten(db, state, view, EditRequest()))
@@ -261,12 +261,12 @@ def rewritten(
 
     def draft(store: Store) -> UnsignedVersion:
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
-        captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
-        captured, has_new_text = (
-            replace(captured, kind=plan.kind, is_title_given=None),
+        parsed = edited(store, plan.held, plan.item, plan.request, view, plan.text)
+        parsed, has_new_text = (
+            replace(parsed, kind=plan.kind, is_title_given=None),
             plan.request.text is not None,
         )
-        made = draft_next(state, plan.held.record, captured, plan.replaces, has_new_text=has_new_text)
+        made = draft_next(state, plan.held.record, parsed, plan.replaces, has_new_text=has_new_text)
         return replace(made, is_attached=state.is_attached, is_by_others=True)
 
     return draft
@@ -277,8 +277,8 @@ def remarks_in(db: sqlite3.Connection, state: ItemState) -> list[Record]:
     return [one for one in all_remarks(db, state.item) if state.circle and one.audience == state.circle]
 
 
-def history_of(db: sqlite3.Connection, state: ItemState) -> History:
-    return History(_versions(db, state), drops_of(db, state.item))
+def history_of(db: sqlite3.Connection, state: ItemState) -> VersionHistory:
+    return VersionHistory(_versions(db, state), drops_of(db, state.item))
 
 
 def _versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
@@ -359,4 +359,4 @@ def _note_on_quotes(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
 def _erase_remark(db: sqlite3.Connection, remark: Record, state: ItemState, view: PeopleView) -> Erasure:
     same = tuple(one for one in remarks_in(db, state) if name_of(one) == name_of(remark))
     note = f"erases the {remark.kind} by {writers([remark], view)}, for all members"
-    return Erasure(state, Act.ERASED, same, notes=(note,), premises=(same_remarks(db, state.item),))
+    return Erasure(state, Act.ERASED, same, notes=(note,), preconditions=(same_remarks(db, state.item),))

@@ -39,9 +39,9 @@ from pknd.library.deleting.narrowing import Narrowing
 from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.gate import Along, UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import Premise, same_heads, same_remarks
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
+from pknd.library.publishing.gate import TransactionStep, UnsignedRecord, retraction_draft
+from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
@@ -53,7 +53,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import is_private_now, later_items, return_files
-from pknd.storage.store.records.lookup import Held, get, notices_before, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, notices_before, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.records.seen import seen_fields
 from pknd.storage.store.records.states import current_version, state_of
@@ -81,7 +81,7 @@ class Retractable:
     audience: str | None  # None if it is public.
     versions: int
     losses: Losses
-    premises: tuple[Premise, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
 
 
 class Retracting:
@@ -174,7 +174,7 @@ class Retracting:
                 draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)
                 [made] = await self._publisher.sign([draft])
                 await self._publisher.commit(
-                    [made], along=partial(return_files, item=item, version=made.record)
+                    [made], in_transaction=partial(return_files, item=item, version=made.record)
                 )
 
     async def _former_readers(self, planned: Sequence[Retractable]) -> tuple[FormerReader, ...]:
@@ -188,16 +188,16 @@ class Retracting:
         items, view = [one.item for one in planned], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
-    async def withdraw(self, attachment: Attachment, along: Along | None = None) -> None:
+    async def withdraw(self, attachment: Attachment, in_transaction: TransactionStep | None = None) -> None:
         """Carry out the plan for one attachment. Raises DomainError if it has to stay."""
         records, _, kept = await self.withdrawal([attachment])
         if kept:
             raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept.popitem()[1].note}")
-        await self._publisher.commit(records, along=along)
+        await self._publisher.commit(records, in_transaction=in_transaction)
 
     async def withdrawal(
         self, attachments: Sequence[Attachment]
-    ) -> tuple[list[Made | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
+    ) -> tuple[list[SignedDraft | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
         """Make the records that delete attachments, or replace them by copies for fewer readers.
 
         Also return the ids of the copies, and the attachments that have to stay, by their versions.
@@ -209,7 +209,7 @@ class Retracting:
                 if one.now is not None:
                     await asyncio.to_thread(narrowing.add, one, one.now)
                 draft = partial(self.draft, item=one.held.record.item_id, audience=one.audience)
-                retractions.append(replace(await store.read(draft), premises=one.premises))
+                retractions.append(replace(await store.read(draft), preconditions=one.preconditions))
             except DomainError as error:
                 note = f"keeps its readers: {error.message}"
                 kept[one.held.record.id] = replace(self._outcome(one), outcome="kept", note=note)
@@ -225,7 +225,7 @@ class Retracting:
         reason = "it may have been published by itself" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
-    def remembering(self, db: sqlite3.Connection, item: Cid) -> Along:
+    def remembering(self, db: sqlite3.Connection, item: Cid) -> TransactionStep:
         """Prepare to delete an item so that a later import does not publish its text again.
 
         Return a function that stores hashes of the text. Call it in the transaction that deletes the item.
@@ -249,16 +249,20 @@ class Retracting:
             extra |= _move_fields(db, item)
         if moved and (to == PRIVATE or is_private_now(db, item)):
             extra[MOVED] = True
-        premise = same_heads(state_of(db, item))
-        return retraction_draft(audience, item, premise, extra=extra, along=self.remembering(db, item))
+        precondition = same_heads(state_of(db, item))
+        return retraction_draft(
+            audience, item, precondition, extra=extra, in_transaction=self.remembering(db, item)
+        )
 
     async def _retract(
-        self, some: Sequence[Retractable], files: Sequence[Made | UnsignedRecord], *, moved: bool
+        self, some: Sequence[Retractable], files: Sequence[SignedDraft | UnsignedRecord], *, moved: bool
     ) -> list[RetractedItem]:
         drafts = await self._env.store.read(
             lambda db: [self.draft(db, one.item, one.audience, moved=moved) for one in some]
         )
-        stored = await self._publisher.commit([*files, *drafts], *(it for one in some for it in one.premises))
+        stored = await self._publisher.commit(
+            [*files, *drafts], *(it for one in some for it in one.preconditions)
+        )
         return [
             replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
             for one, (record, outcome) in zip(some, stored[-len(some) :], strict=True)
@@ -271,10 +275,10 @@ class Retracting:
         return RetractedItem(cid_text(one.item), one.title, readers, one.versions, notes=notes, losses=losses)
 
     def plan(
-        self, db: sqlite3.Connection, named: Sequence[Held], request: RetractRequest
+        self, db: sqlite3.Connection, named: Sequence[StoredRecord], request: RetractRequest
     ) -> list[Retractable]:
         """Plan to retract the user's items and remarks in `named`, newest first."""
-        me, held = self._env.keys.author, dict[Cid, Held]()
+        me, held = self._env.keys.author, dict[Cid, StoredRecord]()
         for one in named:
             if one.record.kind in ABOUT_KINDS:
                 held[name_of(one.record)] = _own_remark(
@@ -285,7 +289,9 @@ class Retracting:
                 held[one.record.item_id] = _own_version(db, one, self._people.view)
         found = [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
         if request.moved:  # A private note is to keep all comments.
-            return [replace(one, premises=(*one.premises, same_remarks(db, one.item))) for one in found]
+            return [
+                replace(one, preconditions=(*one.preconditions, same_remarks(db, one.item))) for one in found
+            ]
         return found
 
 
@@ -337,7 +343,7 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: boo
     return list(dict.fromkeys(items))
 
 
-def _own_remark(held: Held, view: PeopleView, state: ItemState) -> Held:
+def _own_remark(held: StoredRecord, view: PeopleView, state: ItemState) -> StoredRecord:
     if held.record.author != view.me:
         problem = f"only its author can delete a {held.record.kind}"
         raise DomainError(ErrorCode.NOT_YOURS, problem, _instead_of_retracting(held, view, state))
@@ -357,7 +363,7 @@ def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
     return set()
 
 
-def _instead_of_retracting(held: Held, view: PeopleView, state: ItemState) -> NextStep | str:
+def _instead_of_retracting(held: StoredRecord, view: PeopleView, state: ItemState) -> NextStep | str:
     if name_in(held.record.audience or "") is None:
         return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
     # Blocking a colleague would hide all their work for the circle.
@@ -372,21 +378,21 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
     """Compute a text fingerprint for each file that an item was published from."""
     # A fingerprint recognises the file even after it is renamed and edited.
     return [
-        (source.file, fingerprint(captured.text))
+        (source.file, fingerprint(parsed.text))
         for source in sources_of(db, item)
         if (held := get(db, source.record))
-        and (captured := stored_text(db, files, held.record))
-        and captured.text
+        and (parsed := stored_text(db, files, held.record))
+        and parsed.text
     ]
 
 
-def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
+def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> StoredRecord | None:
     """Find the newest version of an item that the user wrote."""
     own = [one for one in versions(db, item) if one.record.author == me]
     return next((one for one in own if one.head), own[0] if own else None)
 
 
-def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: Held) -> bool:
+def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRecord) -> bool:
     """Tell whether the user may delete the earlier item of a notice without an admin's right."""
     state = state_of(db, notice.record.item_id)
     return (
@@ -397,7 +403,7 @@ def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: Held) -> 
     )
 
 
-def _planned(db: sqlite3.Connection, held: Held) -> Retractable:
+def _planned(db: sqlite3.Connection, held: StoredRecord) -> Retractable:
     if held.record.kind in ABOUT_KINDS:
         name = name_of(held.record)
         title = held.record.body.text if isinstance(held.record.body, Comment) else held.record.kind
@@ -420,7 +426,7 @@ def _planned(db: sqlite3.Connection, held: Held) -> Retractable:
     )
 
 
-def _own_version(db: sqlite3.Connection, held: Held, view: PeopleView) -> Held:
+def _own_version(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> StoredRecord:
     """Return the user's newest version of an item. Raises DomainError if the user wrote none."""
     if not isinstance(held.record.body, Item):
         raise DomainError(

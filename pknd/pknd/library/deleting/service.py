@@ -56,8 +56,8 @@ from pknd.library.deleting.retract import (
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.links.joined_files import is_transcript, left_behind
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
-from pknd.library.publishing.gate import Along
-from pknd.library.publishing.premises import Overtaken, no_new_links, replanning, same_heads
+from pknd.library.publishing.gate import TransactionStep
+from pknd.library.publishing.preconditions import WriteConflict, no_new_links, replanning, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.remarks.answer_notes import warn_of_kept_referral, warn_of_lost_notes
@@ -70,7 +70,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.lookup import Held, notices_before
+from pknd.storage.store.records.lookup import StoredRecord, notices_before
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import current_version, state_of
 
@@ -216,7 +216,7 @@ class Deleting:
     ) -> tuple[Record, list[AttachmentOutcome]]:
         """Carry out a plan, and delete the files that it leaves unused in the same commit."""
 
-        def read(db: sqlite3.Connection) -> tuple[list[_File], Along | None]:
+        def read(db: sqlite3.Connection) -> tuple[list[_File], TransactionStep | None]:
             files = self._orphans(db, plan.lost, erases_others=erases_others)
             if plan.is_whole and not moved:
                 files += self._annexes(db, [plan.state.item], erases_others=erases_others)
@@ -236,7 +236,7 @@ class Deleting:
             if plan is None and request.words is not None:
                 return []  # The second search reports the words that stay.
             if plan is None or plan.act is not one.plan.act:
-                raise Overtaken(f"{one.title!r} has just changed")
+                raise WriteConflict(f"{one.title!r} has just changed")
             losses, written = await self._store.read(partial(losses_of, records=plan.dropped)), None
             if not request.dry_run:
                 written, outcomes = await self.erase(plan, erases_others=erases, moved=request.moved)
@@ -269,16 +269,16 @@ class Deleting:
         """
         view = self._publisher.people
         deletions: dict[str, _Target] = {}
-        retracted: list[Held] = []
+        retracted: list[StoredRecord] = []
 
-        def plan_whole(db: sqlite3.Connection, held: Held) -> Erasure | None:
+        def plan_whole(db: sqlite3.Connection, held: StoredRecord) -> Erasure | None:
             order = order_of(request, is_remark=not held.record.is_item)
             return plan_deletion(db, held, state_of(db, held.record.item_id), view, order)
 
-        def plan_version(db: sqlite3.Connection, held: Held) -> Erasure:
+        def plan_version(db: sqlite3.Connection, held: StoredRecord) -> Erasure:
             return erase_version(db, held.record, state_of(db, held.record.item_id), view)
 
-        def add(held: Held) -> None:
+        def add(held: StoredRecord) -> None:
             record, state = held.record, state_of(db, held.record.item_id)
             if (plan := plan_whole(db, held)) is None:
                 retracted.append(held)
@@ -344,12 +344,14 @@ class Deleting:
                 return told(
                     "kept", "stays, because it may have been published by itself; no version shows it"
                 ), None
-            premises = (same_heads(state), no_new_links(db, state.item))
+            preconditions = (same_heads(state), no_new_links(db, state.item))
             if is_own(state, view.me) and not is_joint(db, view, state):
-                return gone, replace(self.retracting.draft(db, state.item, state.audience), premises=premises)
+                return gone, replace(
+                    self.retracting.draft(db, state.item, state.audience), preconditions=preconditions
+                )
             if erases_others and is_admin(state, view):
                 plan = erase_item(db, state)
-                return gone, replace(plan, premises=(*plan.premises, *premises))
+                return gone, replace(plan, preconditions=(*plan.preconditions, *preconditions))
             return told(
                 "kept", "stays, although no version shows it; its author or an admin can erase it"
             ), None

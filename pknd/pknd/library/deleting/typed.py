@@ -13,12 +13,12 @@ from itertools import groupby
 from typing import Any
 
 from pkn_protocol.live.batches import Batch
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.text.gaps import GAP
 
 _LEAVES = frozenset(("horizontal_rule", "hard_break", "image", "wiki_link", "math", "raw_inline"))
 """ProseMirror node types that occupy one position. Other nodes occupy one position at each end."""
-_MOST_POSITIONS = 2_000_000
+_MAX_POSITIONS = 2_000_000
 _WORD = re.compile(r"\w{4,}")
 _BAD_STEP = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 
@@ -27,7 +27,7 @@ _Cell = tuple[str, bool]
 _UNTOUCHED: _Cell = "", False
 
 
-def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remaining: str) -> list[str]:
+def typed_text(tree: StepTree, tip: bytes, is_wanted: Callable[[Batch], bool], remaining: str) -> list[str]:
     """Replay a draft's edits up to the one with id `tip`. List the text typed in those that pass `is_wanted`.
 
     `remaining` is the page's text after an erasure. It is used to blank out erased words in pasted passages.
@@ -47,7 +47,7 @@ def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remai
     return _replayed(batches, is_wanted, without_erased)
 
 
-def all_text(tree: Tree) -> list[str]:
+def all_text(tree: StepTree) -> list[str]:
     """List a draft's starting text, and the passages that its writers have typed."""
     tips = filter(None, (tree.head, tree.loose()))
     typed = (text for tip in tips for text in _replayed(tree.batches(tree.branch(tip)), lambda _: True, str))
@@ -73,7 +73,7 @@ def _replayed(
 
 
 def _apply(cells: list[_Cell], step: Any, clean: Callable[[str], str], *, wanted: bool) -> None:
-    if step["stepType"] not in ("replace", "replaceAround") or not 0 <= step["to"] <= _MOST_POSITIONS:
+    if step["stepType"] not in ("replace", "replaceAround") or not 0 <= step["to"] <= _MAX_POSITIONS:
         return
     piece = step.get("slice", {})
     texts = list(_positions(piece.get("content", ()), clean))
@@ -82,7 +82,7 @@ def _apply(cells: list[_Cell], step: Any, clean: Callable[[str], str], *, wanted
     if step["stepType"] == "replaceAround":
         new[step["insert"] : step["insert"]] = cells[step["gapFrom"] : step["gapTo"]]
     cells[step["from"] : step["to"]] = new
-    del cells[_MOST_POSITIONS:]
+    del cells[_MAX_POSITIONS:]
 
 
 def _positions(nodes: Any, clean: Callable[[str], str]) -> Iterator[str]:

@@ -30,8 +30,8 @@ from pknd.storage.store.rows import parts
 from pknd.storage.store.store import Store
 
 _SEARCHED_AT_ONCE = 50
-_MOST_NAMED = 10
-_MOST_HITS = 200
+_MAX_LISTED_TITLES = 10
+_MAX_HITS = 200
 """Limit on the lines that are shown of one page."""
 _UNREAD = "pkn cannot search {files} completely, so check for the words yourself: "
 _TEXT_ONLY = "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
@@ -120,7 +120,7 @@ class WordSearch:
             if titles
         )
         return [*self._problems, *unread] + [
-            _REASONS[reason].format(place=place, titles=short_list(list(titles), _MOST_NAMED))
+            _REASONS[reason].format(place=place, titles=short_list(list(titles), _MAX_LISTED_TITLES))
             for (reason, place), titles in groups.items()
         ]
 
@@ -205,7 +205,7 @@ class WordSearch:
 
     def _shown(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
         """Hide the words unless the user is about to decide. A script's output often ends in a log."""
-        shown, clean = hits[:_MOST_HITS], self._words.masked
+        shown, clean = hits[:_MAX_HITS], self._words.masked
         if not self._is_plan:
             # A hit without words is a quote, which may hold a part of them.
             shown = [

@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.marks import traced_markdown
 from pknd.formats.capture.syntax.traced import Traced
 from pknd.library.deleting.gaps import markdown_gaps
 
-_LEAST_CHARS = 4
+_MIN_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
 _UNBOUNDED = lazy_pattern(f"[{UNSPACED}\u1100-\u11ff\uac00-\ud7a3]")
@@ -50,9 +50,9 @@ class Words:
     """
 
     def __init__(self, typed: str, *, inside: bool = False) -> None:
-        if len(squeezed(typed)) < _LEAST_CHARS:
+        if len(squeezed(typed)) < _MIN_CHARS:
             raise DomainError(
-                ErrorCode.BAD_REQUEST, "the words are too short", f"give {_LEAST_CHARS} or more characters"
+                ErrorCode.BAD_REQUEST, "the words are too short", f"give {_MIN_CHARS} or more characters"
             )
         self.typed = typed
         self._are_letters = all(category(char)[0] in "LM" for char in squeezed(typed))

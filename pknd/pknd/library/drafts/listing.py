@@ -10,7 +10,7 @@ from pkn_protocol.live.drafts import Content
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.text.matching import TooDifferent
-from pknd.formats.capture.captured import first_line
+from pknd.formats.capture.parsed_content import first_line
 from pknd.library.live.page import Page
 from pknd.library.live.point import needed_trees, point_of
 from pknd.social.trust.audiences import audience_label

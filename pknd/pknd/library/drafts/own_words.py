@@ -52,12 +52,12 @@ async def keep_words(
     def finish(db: sqlite3.Connection) -> None:
         for one in made:
             note_copy(
-                db, one.record.id, one.draft.fields.handle or b"", one.draft.captured.title, eraser, has_moved
+                db, one.record.id, one.draft.fields.handle or b"", one.draft.parsed.title, eraser, has_moved
             )
         delete(db)
         erasure_needed(db)
 
-    await publisher.commit(made, along=finish)
+    await publisher.commit(made, in_transaction=finish)
     log.event("draft.erased", item=cid_text(item))
     return made[0].record.id if made else copy
 
@@ -114,7 +114,7 @@ def _plan(
     if is_meant or not passages:
         return None, None, order
     note = kept_typing(item, title, passages)
-    return note, first_copy(db, note.fields.handle or b"", note.captured.title), order
+    return note, first_copy(db, note.fields.handle or b"", note.parsed.title), order
 
 
 def typed_in_trees(db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]) -> list[str]:

@@ -26,7 +26,7 @@ from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import shown_level
 
-_MOST_MOVES = 16
+_MAX_MOVES = 16
 
 
 class Fate(Enum):
@@ -184,7 +184,7 @@ class Rebasing:
 
     def _successor(self) -> Cid | None:
         item = self.page.state.item
-        for _ in range(_MOST_MOVES):
+        for _ in range(_MAX_MOVES):
             if not (later := later_items(self._db, item)):
                 break
             if not state_of(self._db, item := later[0]).ended:

@@ -24,7 +24,7 @@ from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
 from pknd.library.live.point import note_of, point_of, with_note
 from pknd.library.live.service import Live
 from pknd.library.live.stored import load_drafts
-from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.preconditions import replanning
 from pknd.library.publishing.publisher import Publisher
 from pknd.storage.environment import Environment
 from pknd.storage.store import private_drafts as stored

@@ -22,7 +22,7 @@ from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page
 from pknd.library.live.point import needed_trees, point_of
 from pknd.library.live.service import Live
 from pknd.library.publishing.attachments import Attachment
-from pknd.library.publishing.premises import no_new_links, same_heads
+from pknd.library.publishing.preconditions import no_new_links, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.own_circles import PRIVATE
@@ -142,7 +142,10 @@ class Sweeping:
             files = {file.item: file for file in stranded_files(db, item, self._env.keys.author).values()}
             return [
                 Attachment(
-                    held, body_of(held.record), PRIVATE, premises=(same_heads(file), no_new_links(db, cid))
+                    held,
+                    body_of(held.record),
+                    PRIVATE,
+                    preconditions=(same_heads(file), no_new_links(db, cid)),
                 )
                 for cid, file in files.items()
                 if file.audience != PRIVATE and cid not in self._stuck

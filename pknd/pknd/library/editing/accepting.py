@@ -13,7 +13,7 @@ from pkn_protocol.control.items import EditRequest, Published
 from pkn_protocol.control.pages import Merged, MergeRequest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
@@ -39,7 +39,7 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import StoredRecord, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
 
@@ -143,7 +143,7 @@ class Accepting:
             " WHERE kind IN ('comment', 'rating', 'tagging') AND +kind = 'comment' AND audience = ?"
             " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
             ") GROUP BY item HAVING max(kind = 'page')",
-            (self._env.now() + MOST_AHEAD_MS, circle_of_one(keys.author)),
+            (self._env.now() + MAX_AHEAD_MS, circle_of_one(keys.author)),
         )
         seen = {Cid(item): (count, last) for item, count, last in rows}
         # A version from the future is about to be signed again. An edit on it meanwhile would lose its base.
@@ -159,7 +159,7 @@ class Accepting:
         ]
         return seen, due
 
-    def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
+    def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, StoredRecord]:
         """Look up a suggested edit that the user may still accept. Also return the item's current version."""
         held = find_record(db, ref)
         # After a change of readers the suggestion applies to the new item, by its diff.
@@ -219,7 +219,7 @@ class Accepting:
             return  # The text is published, and the user has left the suggestion's circle.
         body = Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark)
         await self._publisher.commit(
-            [UnsignedRecord("comment", state.audience, state.item, body=body, premises=())]
+            [UnsignedRecord("comment", state.audience, state.item, body=body, preconditions=())]
         )
 
 

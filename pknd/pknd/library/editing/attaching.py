@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from urllib.parse import unquote
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import MOST_COPIED_BYTES, EditRequest, PublishRequest
+from pkn_protocol.control.items import MAX_COPIED_BYTES, EditRequest, PublishRequest
 from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import cid_text, parse_cid
@@ -28,7 +28,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.stranded_files import ids_in, relink_drafts, stranded_files, with_copies
 from pknd.library.links.targets import local_hrefs, named_item
 from pknd.library.publishing.attachments import MARKUP
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
 from pknd.library.publishing.web_pages import WebPage
@@ -44,13 +44,13 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import StoredRecord, get, versions
 from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
 _FILES_FOLLOW_MS = 30_000
 """How long to wait for files that are sent after their text, before treating a link as broken."""
-_FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
+_FRIENDS_BYTES = 2 * MAX_COPIED_BYTES
 
 
 @value_class
@@ -95,8 +95,8 @@ class Attaching:
         if isinstance(ready, Unchanged):
             raise TypeError("a copy always begins its own history")
         _, made = ready
-        captured = made.draft.captured
-        warnings = tuple(f'"{captured.name}": {said}' for said in captured.warnings if audience != PRIVATE)
+        parsed = made.draft.parsed
+        warnings = tuple(f'"{parsed.name}": {said}' for said in parsed.warnings if audience != PRIVATE)
         return Upload(cid_text(made.record.id), _size(made.record), publisher.defer(made, *page), warnings)
 
     def _audience(self, db: sqlite3.Connection, item: str) -> str:
@@ -108,7 +108,7 @@ class Attaching:
         """Tell, without reading the store, whether an edited text might embed a file such as a picture."""
         return request.path is not None or bool(await asyncio.to_thread(embedded_names, request.text or ""))
 
-    async def from_disk(self, held: Held, request: EditRequest) -> WithFiles:
+    async def from_disk(self, held: StoredRecord, request: EditRequest) -> WithFiles:
         """Attach the local files that an edit newly embeds, as with `![](plot.png)`.
 
         Relative paths start at the folder `request.files_in`.
@@ -212,7 +212,7 @@ class Attaching:
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
             return await self.upload(PublishRequest(path=str(path), widen=True), item)
 
-    def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
+    def _names_before(self, db: sqlite3.Connection, held: StoredRecord) -> set[str] | None:
         """Collect the names of the files that any version of an item links to."""
         files = self._store.files
         if (now := merged_text(db, files, held) or text_of(db, files, [held])) is None:
@@ -220,7 +220,7 @@ class Attaching:
         texts = chain([now], (text_of(db, files, [one]) for one in versions(db, held.record.item_id)))
         return {name for one in texts if one is not None for name in names_in(one.text)}
 
-    def _same(self, db: sqlite3.Connection, held: Held, path: Path, size: int) -> str | None:
+    def _same(self, db: sqlite3.Connection, held: StoredRecord, path: Path, size: int) -> str | None:
         """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
         status, me = path.stat(), self._publisher.people.me
         changed = max(status.st_mtime, status.st_ctime) * 1000

@@ -23,10 +23,16 @@ from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import capture_file, file_name
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.facts import Facts, cover_warnings
-from pknd.formats.media.pages.converter import MOST_BYTES, Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.pages.converter import (
+    MAX_FILE_BYTES,
+    ConvertedPage,
+    PageConverter,
+    page_name,
+    syntax_of,
+)
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
@@ -34,7 +40,7 @@ from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import Attaching
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.targets import hrefs_of, names_of
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
@@ -49,7 +55,7 @@ from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, backlinks, get
+from pknd.storage.store.records.lookup import StoredRecord, backlinks, get
 
 CONVERTIBLE = (*WRITTEN, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -111,7 +117,7 @@ class DocumentPages:
             return Converted(notes=(f"it stays source text, because {error.needed} is not installed",))
         if page is None:
             return Converted()
-        alone = with_circle(page.captured, people, request.audience)
+        alone = with_circle(page.parsed, people, request.audience)
         given = Given(with_fields(alone, request), file_now(path, alone, names_of(alone)), alone)
         planned = await store.read(
             lambda db: plan(
@@ -127,7 +133,7 @@ class DocumentPages:
         if isinstance(planned, Unchanged):
             return Converted(planned.record, planned.notes, is_unchanged=True)
         draft = with_source_hash(
-            planned.draft.stating(path=given_folder(request.folder) or planned.draft.fields.path)
+            planned.draft.with_fields(path=given_folder(request.folder) or planned.draft.fields.path)
         )
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, None, draft.audience)
@@ -161,7 +167,11 @@ class DocumentPages:
         held, state = await self._env.store.read(lambda db: find_with_state(db, ref))
         record, item = held.record, body_of(held.record)
         name = name_on_disk(item.name or "")
-        if not name.lower().endswith(CONVERTIBLE) or item.payload is None or item.payload.size > MOST_BYTES:
+        if (
+            not name.lower().endswith(CONVERTIBLE)
+            or item.payload is None
+            or item.payload.size > MAX_FILE_BYTES
+        ):
             raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         if not self._may_convert(record.audience, is_own=record.author == self._publisher.people.me):
             raise DomainError(ErrorCode.NOT_YOURS, "you cannot write for the readers of this file")
@@ -173,16 +183,16 @@ class DocumentPages:
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
             if (page := await asyncio.to_thread(self._page, path)) is None:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
-        title = page.captured.title if item.title == item.name else item.title
-        captured = replace(page.captured, kind=ItemKind.PAGE, title=title, tags=item.tags)
-        draft = UnsignedVersion(captured, record.audience or PUBLIC, premises=(same_heads(state),)).stating(
-            path=state.path
-        )
+        title = page.parsed.title if item.title == item.name else item.title
+        parsed = replace(page.parsed, kind=ItemKind.PAGE, title=title, tags=item.tags)
+        draft = UnsignedVersion(
+            parsed, record.audience or PUBLIC, preconditions=(same_heads(state),)
+        ).with_fields(path=state.path)
         known = {href: parse_cid(one) for href, one in linked.items()}
         known[quote(page.original or "")] = record.item_id
         return Converted(*await self._publish(draft, page, path, known))
 
-    def _page(self, path: Path) -> Page | None:
+    def _page(self, path: Path) -> ConvertedPage | None:
         syntax = syntax_of(path)
         return (
             None
@@ -191,7 +201,7 @@ class DocumentPages:
         )
 
     async def _publish(
-        self, draft: UnsignedVersion, page: Page, original: Path, known: Mapping[str, Cid]
+        self, draft: UnsignedVersion, page: ConvertedPage, original: Path, known: Mapping[str, Cid]
     ) -> tuple[Record, tuple[str, ...]]:
         """Publish a page with its pictures and original file attached. Return its record and any warnings.
 
@@ -214,7 +224,7 @@ class DocumentPages:
                         raise
                     notes.append(f'"{path.name}" is not attached, because it is too large')
         items = {**known, **{href: parse_cid(one.item) for href, one in uploads.items()}}
-        targets = {href: items.get(href, NOWHERE) for href in hrefs_of(draft.captured)}
+        targets = {href: items.get(href, NOWHERE) for href in hrefs_of(draft.parsed)}
         [made] = await self._publisher.publish([replace(draft, targets=targets if items else None)])
         for upload in uploads.values():
             await upload.publish()
@@ -222,7 +232,7 @@ class DocumentPages:
         return made.record, tuple(dict.fromkeys(notes))
 
 
-def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: Page) -> dict[str, Cid]:
+def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: ConvertedPage) -> dict[str, Cid]:
     """Map file name to item id for each picture of `page` that an earlier version has already uploaded.
 
     The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.
@@ -232,7 +242,7 @@ def _pictures_before(db: sqlite3.Connection, draft: UnsignedVersion, page: Page)
     return {quote(name): one.item_id for one in linked if (name := body_of(one).name or "") in page.pictures}
 
 
-def _page_of(db: sqlite3.Connection, file: Held) -> Record | None:
+def _page_of(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
     name = page_name(Path(name_on_disk(body_of(file.record).name or "")))
     pages = (one.record for one in backlinks(db, file.record.item_id, most=100))
     return next(

@@ -15,13 +15,13 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file, title_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.texts import capture_html
 from pknd.formats.capture.notes.titles import as_stored, is_made_of, title_after
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import retitled
 from pknd.formats.capture.syntax.html import title_and_text
@@ -34,7 +34,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
 _APPENDABLE = ("text/markdown", "text/plain")
@@ -63,8 +63,13 @@ def with_appended(item: ItemDetail, request: EditRequest) -> EditRequest:
 
 
 def edited(
-    store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView, before: str | None = None
-) -> Captured:
+    store: Store,
+    held: StoredRecord,
+    item: Item,
+    request: EditRequest,
+    view: PeopleView,
+    before: str | None = None,
+) -> ParsedContent:
     """Apply an edit request to the version `held`, and return the new text, title and tags. Blocking.
 
     `before` is the text before the edit. Passing it saves reading it from the store.
@@ -72,65 +77,65 @@ def edited(
     """
     written = request.path is not None or request.text is not None
     was = held.record.audience or PUBLIC
-    captured = (
+    parsed = (
         with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
     )
     # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
     is_teams_page = held.record.kind == ItemKind.PAGE and name_in(was) is not None
-    if request.title and is_teams_page and captured.media_type == "text/markdown":
+    if request.title and is_teams_page and parsed.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
-        text = retitled(captured.text or "", item.title, request.title)
-        if captured.data is not None and text != captured.text:
-            captured = replace(captured, text=text, data=text.encode(), size=len(text.encode()))
-    if captured.audience not in (None, was):
+        text = retitled(parsed.text or "", item.title, request.title)
+        if parsed.data is not None and text != parsed.text:
+            parsed = replace(parsed, text=text, data=text.encode(), size=len(text.encode()))
+    if parsed.audience not in (None, was):
         raise DomainError(
             ErrorCode.CONFLICT,
             "an edit cannot change the audience",
             NextStep(Step.CHANGE_READERS, {"item": cid_text(held.record.item_id)}),
         )
     was_text = item.payload is None or is_text(item.payload)
-    if was_text and captured.text is None and request.kind is None:
+    if was_text and parsed.text is None and request.kind is None:
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"{item.title!r} is a text, and {captured.name or 'the file'} is {captured.media_type}",
+            f"{item.title!r} is a text, and {parsed.name or 'the file'} is {parsed.media_type}",
             Notice(
                 "publish the file by itself",
                 NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
             ),
         )
-    title, is_title_given = _title(store, item, captured, request, before)
+    title, is_title_given = _title(store, item, parsed, request, before)
     return replace(
-        captured,
+        parsed,
         warnings=(
-            *captured.warnings,
-            *_overruled(held, captured, request),
+            *parsed.warnings,
+            *_overruled(held, parsed, request),
             *_undone(store, held, request, view),
         ),
         title=title,
         is_title_given=is_title_given,
         # Any local file may supply the next version, so do not reveal that file's name.
         name=item.name,
-        tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
-        lang=given_language(request.lang) or captured.lang or item.lang,
-        url=captured.url or item.url,
-        dated=held.record.dated if captured.dated is None else captured.dated,
+        tags=clean_tags(request.tags) if request.tags is not None else (parsed.tags or item.tags),
+        lang=given_language(request.lang) or parsed.lang or item.lang,
+        url=parsed.url or item.url,
+        dated=held.record.dated if parsed.dated is None else parsed.dated,
     )
 
 
-def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[str, ...]:
+def _overruled(held: StoredRecord, parsed: ParsedContent, request: EditRequest) -> tuple[str, ...]:
     """Warn about front matter fields that the edit ignores, such as `title:` if the request sets another."""
-    if request.text is None or captured.media_type == "text/html":
+    if request.text is None or parsed.media_type == "text/html":
         return ()
     differs = {
-        "title": request.title not in (None, captured.stated_title),
-        "tags": request.tags is not None and not set(captured.tags) <= set(clean_tags(request.tags)),
-        "lang": request.lang not in (None, captured.lang),
-        "kind": captured.kind != (request.kind or held.record.kind) and not captured.url,
+        "title": request.title not in (None, parsed.stated_title),
+        "tags": request.tags is not None and not set(parsed.tags) <= set(clean_tags(request.tags)),
+        "lang": request.lang not in (None, parsed.lang),
+        "kind": parsed.kind != (request.kind or held.record.kind) and not parsed.url,
     }
     return unsaved_fields(request.text, overruled=[name for name, is_so in differs.items() if is_so])
 
 
-def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
+def _undone(store: Store, held: StoredRecord, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
     """Warn if the user downloaded the item as a file, and this edit overwrites others' changes since then."""
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
@@ -142,31 +147,31 @@ def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) ->
     return (Notice(said, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
 
 
-def _written(item: Item, request: EditRequest) -> Captured:
+def _written(item: Item, request: EditRequest) -> ParsedContent:
     if request.path is not None:
         return capture_file(Path(request.path))
     if item.payload is not None and item.payload.type == "text/html":
         return capture_html(request.text or "", name=item.name or item.title)
-    captured = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
+    parsed = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
     if item.payload is not None and item.payload.type == "text/plain":
         # Plain text has no headings.
-        return replace(captured, media_type="text/plain", heading=None)
-    return captured
+        return replace(parsed, media_type="text/plain", heading=None)
+    return parsed
 
 
 def _title(
-    store: Store, item: Item, captured: Captured, request: EditRequest, before: str | None
+    store: Store, item: Item, parsed: ParsedContent, request: EditRequest, before: str | None
 ) -> tuple[str, bool | None]:
     """Choose an item's title after an edit. Also tell whether a person gave it; None if that stays."""
     is_written = request.path is not None or request.text is not None
     # An editor sends the title that it showed, and a suggestion the one that pkn made for it.
     is_from_editor = is_written and bool(request.shown or request.base)
     if request.title and not (is_from_editor and request.title == item.title):
-        is_made = is_from_editor and not item.own_title and request.title == _made_title(item, captured)
+        is_made = is_from_editor and not item.own_title and request.title == _made_title(item, parsed)
         return request.title, not is_made
-    if captured.stated_title and not request.title:
-        return captured.stated_title, True
-    if not is_written or item.own_title or item.url or captured.text is None:
+    if parsed.stated_title and not request.title:
+        return parsed.stated_title, True
+    if not is_written or item.own_title or item.url or parsed.text is None:
         return item.title, None
     text = _stored_text(store, item) if before is None else before
     if text is None or not item.title:
@@ -175,16 +180,16 @@ def _title(
         is_made = as_stored(title_and_text(text)[0] or "") == item.title
     else:
         is_made = is_made_of(item.title, text)
-    return _made_title(item, captured) if is_made else item.title, None
+    return _made_title(item, parsed) if is_made else item.title, None
 
 
-def _made_title(item: Item, captured: Captured) -> str:
-    if captured.heading:
-        return captured.heading
+def _made_title(item: Item, parsed: ParsedContent) -> str:
+    if parsed.heading:
+        return parsed.heading
     if item.name and title_of(Path(item.name)) == item.title:
         # Readers see the file's name anyway, and an import would take it too.
         return item.title
-    return title_after(item.title, captured.excerpt or captured.text or "")
+    return title_after(item.title, parsed.excerpt or parsed.text or "")
 
 
 def _stored_text(store: Store, item: Item) -> str | None:
@@ -197,12 +202,12 @@ def _stored_text(store: Store, item: Item) -> str | None:
         return None
 
 
-def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
+def _unchanged(store: Store, held: StoredRecord, item: Item, me: AuthorId) -> ParsedContent:
     """Load the stored content of the version `held`, for an edit that changes only the title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.
-        return Captured(
+        return ParsedContent(
             ItemKind(held.record.kind), item.title, payload.type, size=payload.size, name=item.name
         )
     data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
@@ -210,7 +215,7 @@ def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
     shared = data.decode("utf-8", errors="replace")
     text = store.read_now(lambda db: own_text(db, files, held, shared, me))
     data = data if text == shared else text.encode()
-    return Captured(
+    return ParsedContent(
         kind=ItemKind(held.record.kind),
         title=item.title,
         media_type=media_type,

@@ -16,7 +16,7 @@ from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held, get, notices_before
+from pknd.storage.store.records.lookup import StoredRecord, get, notices_before
 from pknd.storage.store.records.states import state_of
 
 _MERGED = "merged with edits that are not in the file"
@@ -54,7 +54,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 
 
 def _across_audience_change(
-    db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
+    db: sqlite3.Connection, files: BlockFiles, new: StoredRecord, heads: list[StoredRecord]
 ) -> ItemText | None:
     """Merge `new`, a re-imported file, with the edits made in pkn, if the item's audience changed in between.
 

@@ -119,7 +119,9 @@ async def set_folders(
             rank = None if new.rank == now.rank else new.rank
             if times := [time for one, time in ((title, now.titled), (rank, now.ranked)) if one is not None]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
-                drafts[tree, path] = UnsignedRecord(KIND, tree, extra=fields, after=max(times), premises=())
+                drafts[tree, path] = UnsignedRecord(
+                    KIND, tree, extra=fields, after=max(times), preconditions=()
+                )
         return drafts
 
     notes = []

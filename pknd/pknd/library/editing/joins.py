@@ -18,7 +18,7 @@ from pkn_protocol.text.ancestry import versions_in
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.editing.restating import restated
-from pknd.library.publishing.premises import Overtaken
+from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import held_versions
@@ -129,8 +129,8 @@ class Joins:
         if (draft := await store.read(lambda db: restated(db, store.files, state, me))) is None:
             return False
         try:
-            await self._publisher.publish([draft.stating(joined=True)])
-        except Overtaken:
+            await self._publisher.publish([draft.with_fields(joined=True)])
+        except WriteConflict:
             pass  # The change of the item causes another turn.
         except DomainError as error:
             log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)

@@ -19,11 +19,11 @@ from pkn_protocol.text.ancestry import plan_merge as plan_in
 from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.titles import is_made_of, title_after
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.publishing.premises import Premise, goes_on
+from pknd.library.publishing.preconditions import Precondition, goes_on
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next, origin_of
 from pknd.library.references import exact_ref, find_item, find_record
@@ -34,7 +34,7 @@ from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held, time_of, versions
+from pknd.storage.store.records.lookup import StoredRecord, time_of, versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of, recent_history
 
@@ -46,19 +46,19 @@ class Merging:
     """The versions that one merge combines, and their common ancestors."""
 
     state: ItemState
-    held: Held  # a version of the item that gets the result
-    own: tuple[Held, ...]  # the versions of that item to merge
-    others: tuple[Held, ...]  # the versions to merge from the item's excerpts, or from its original
+    held: StoredRecord  # a version of the item that gets the result
+    own: tuple[StoredRecord, ...]  # the versions of that item to merge
+    others: tuple[StoredRecord, ...]  # the versions to merge from the item's excerpts, or from its original
     numbers: dict[Cid, int]  # the version numbers of `own`, as in `pkn history`
     plan: MergePlan[Cid]
     base: Item | None  # the nearest common ancestor of `own`
-    premises: tuple[Premise, ...]
+    preconditions: tuple[Precondition, ...]
 
     @property
-    def versions(self) -> tuple[Held, ...]:
+    def versions(self) -> tuple[StoredRecord, ...]:
         return (*self.own, *self.others)
 
-    def cut_from(self, held: Held) -> Cid | None:
+    def cut_from(self, held: StoredRecord) -> Cid | None:
         """Find the version that an excerpt was taken from."""
         item, other = self.held.record.body, held.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
@@ -160,7 +160,7 @@ def merged_draft(
     if disputed and title is None:
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
-    captured = Captured(
+    parsed = ParsedContent(
         kind=kind_after(merging.state, record),
         title=title or merged_title,
         is_title_given=bool(title) or any(body.own_title and body.title == merged_title for body in bodies),
@@ -175,19 +175,19 @@ def merged_draft(
         url=newest.url,
         links=links_of(without_comments(text)),
     )
-    draft = draft_next(merging.state, record, captured, replaced_with(db, [one.record.id for one in own]))
+    draft = draft_next(merging.state, record, parsed, replaced_with(db, [one.record.id for one in own]))
     links = (*draft.fields.links, *(one.record.item_id for one in merging.others))
-    draft = replace(draft, audience=merging.audience, premises=merging.premises)
-    return draft.stating(links=tuple(dict.fromkeys(links))), notes
+    draft = replace(draft, audience=merging.audience, preconditions=merging.preconditions)
+    return draft.with_fields(links=tuple(dict.fromkeys(links))), notes
 
 
-def _written_from(held: Held) -> tuple[Cid, ...]:
+def _written_from(held: StoredRecord) -> tuple[Cid, ...]:
     body = held.record.body
     origin = body.derived_from if isinstance(body, Item) else None
     return held.record.replaces if origin is None else (*held.record.replaces, origin)
 
 
-def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
+def _check_related(held: StoredRecord, other: StoredRecord, ancestry: Ancestry[Cid]) -> None:
     record, item = other.record, held.record.body
     if isinstance(record.body, Item) and isinstance(item, Item):
         shared = ancestry.common([held.record.id], [record.id])
@@ -201,7 +201,7 @@ def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
     )
 
 
-def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
+def _check_readers(held: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
     """Refuse a merge that would show a text to more people than its author chose."""
     audience = other.record.audience or PUBLIC
     target = held.record.audience or PUBLIC

@@ -8,7 +8,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 
@@ -26,7 +26,7 @@ def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) 
         extra=placement_fields(placement),
         expires=None if head is None else head.record.expires,
         after=state.position.time if placement.trash is None else state.trash.time,
-        premises=(goes_on(state),),
+        preconditions=(goes_on(state),),
     )
 
 

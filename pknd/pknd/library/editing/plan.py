@@ -16,7 +16,7 @@ from pkn_protocol.records.referrals import is_enclosure, is_kept, referral_in
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.hidden_comments import stays_hidden
 from pknd.library.versions.editors import check_may_edit, check_not_ended, check_not_late, governs
 from pknd.library.versions.item_text import ItemText, held_versions, read_wording, text_of
@@ -25,7 +25,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.drops import is_level_proven
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 @value_class
@@ -48,7 +48,7 @@ class EditPlan:
     """
 
     state: ItemState
-    held: Held
+    held: StoredRecord
     item: Item
     text: str | None
     request: EditRequest
@@ -60,7 +60,7 @@ class EditPlan:
 def plan_edit(
     db: sqlite3.Connection,
     files: BlockFiles,
-    named: Held,
+    named: StoredRecord,
     state: ItemState,
     request: EditRequest,
     view: PeopleView,
@@ -112,7 +112,7 @@ def plan_edit(
 
 
 def _check(
-    db: sqlite3.Connection, named: Held, state: ItemState, request: EditRequest, view: PeopleView
+    db: sqlite3.Connection, named: StoredRecord, state: ItemState, request: EditRequest, view: PeopleView
 ) -> None:
     if not isinstance(named.record.body, Item):
         raise DomainError(
@@ -144,7 +144,7 @@ def _check(
             raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", step)
 
 
-def _said(held: Held) -> Item:
+def _said(held: StoredRecord) -> Item:
     """Return a version's body without bookkeeping fields, such as the owner, to compare content."""
     return replace(
         body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None, cleaned=None

@@ -9,10 +9,10 @@ from dataclasses import replace
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.item_text import read_wording
@@ -36,7 +36,7 @@ def restated(
     if without_comments(text, now.media_type) != now.text:
         return None
     item, data = body_of(record), text.encode("utf-8", "replace")
-    captured = Captured(
+    parsed = ParsedContent(
         kind_after(state, record),
         now.title,
         now.media_type,
@@ -50,6 +50,6 @@ def restated(
         url=item.url,
         links=links_of(now.text),
     )
-    draft = draft_next(state, record, captured, replaced_with(db, (*now.ids, *discarded)))
+    draft = draft_next(state, record, parsed, replaced_with(db, (*now.ids, *discarded)))
     is_by_others = any(one.record.author != me for one in now.versions)
-    return replace(draft, is_by_others=is_by_others, premises=(same_heads(state),))
+    return replace(draft, is_by_others=is_by_others, preconditions=(same_heads(state),))

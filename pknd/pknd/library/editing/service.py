@@ -29,7 +29,7 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan_merge
 from pknd.library.editing.restating import restated
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.references import (
@@ -49,7 +49,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
@@ -114,14 +114,14 @@ class Editing:
         return Merged(
             item,
             merged,
-            published=await self._items.told(made.record, lambda _: (*notes_on(draft.captured), *notes)),
+            published=await self._items.told(made.record, lambda _: (*notes_on(draft.parsed), *notes)),
         )
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
         """Discard an item's conflicting versions `others`, by republishing its current text."""
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> UnsignedVersion | tuple[Held, EditRequest]:
+        def plan(db: sqlite3.Connection) -> UnsignedVersion | tuple[StoredRecord, EditRequest]:
             state = state_of(db, find_item(db, ref).record.item_id)
             check_may_edit(state, view)
             named = [find_item(db, one).record.id for one in others]
@@ -152,19 +152,21 @@ class Editing:
         held, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        captured = await asyncio.to_thread(capture_cutting, held, request)
-        captured = with_circle(captured, self._people.view, request.audience)
+        parsed = await asyncio.to_thread(capture_cutting, held, request)
+        parsed = with_circle(parsed, self._people.view, request.audience)
         draft, notes = await asyncio.to_thread(
-            cutting_draft, held, state, captured, request, people=self._people.view, default=default
+            cutting_draft, held, state, parsed, request, people=self._people.view, default=default
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
-        [made] = await self._publisher.publish([replace(draft, premises=(goes_on(state, held.record.id),))])
-        return await self._items.told(made.record, lambda _: (*notes_on(captured), *notes))
+        [made] = await self._publisher.publish(
+            [replace(draft, preconditions=(goes_on(state, held.record.id),))]
+        )
+        return await self._items.told(made.record, lambda _: (*notes_on(parsed), *notes))
 
     async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
-        def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int], ItemState]:
+        def find(db: sqlite3.Connection) -> tuple[StoredRecord, StoredRecord, dict[Cid, int], ItemState]:
             held = find_item(db, ref)
             new = held if after is None else find_version(db, held, after)
             old = version_before(db, new) if before is None else find_version(db, held, before)
@@ -228,7 +230,7 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
         raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: it has all of it already")
 
 
-async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
+async def _add_left_out(texts: VersionTexts, cutting: StoredRecord, origin: Cid | None) -> None:
     """Replace an edited excerpt's entry in `texts` by the whole source text, with the excerpt's edits in it.
 
     `cutting` is the excerpt, and `origin` is the id of the version that it was taken from.

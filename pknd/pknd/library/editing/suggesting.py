@@ -24,14 +24,14 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.edit import edited
 from pknd.library.links.mentions import (
-    Readers,
+    MentionAudience,
     mention_warnings,
     mentioned,
     readers_of,
     without_petnames,
 )
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
@@ -45,7 +45,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _FETCH_SECONDS = 30.0
 _MESSAGE_BYTES = 1000
@@ -59,7 +59,7 @@ async def suggest(
     publisher: Publisher,
     contents: ContentReader,
     state: ItemState,
-    held: Held,
+    held: StoredRecord,
     request: EditRequest,
 ) -> Published:
     """Send an edit to the owner of an item, who can accept or decline it.
@@ -96,7 +96,7 @@ async def suggest(
     people = await store.read(lambda db: readers_of(db, view, item))
     body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
     body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
-    draft = UnsignedRecord("comment", audience, item, body=body, premises=[goes_on(state, base.ids[0])])
+    draft = UnsignedRecord("comment", audience, item, body=body, preconditions=[goes_on(state, base.ids[0])])
     [(record, _)] = await publisher.commit([draft])
     name, readers = _deciders(state, view), held.record.audience or PUBLIC
     waits = (
@@ -155,7 +155,7 @@ def _comment(
     base: ItemText,
     request: EditRequest,
     audience: str,
-    readers: Readers,
+    readers: MentionAudience,
 ) -> tuple[Comment, tuple[str, ...]]:
     """Build the comment that carries a suggested edit. Also return warnings for the user. Blocking."""
     held = base.versions[0]

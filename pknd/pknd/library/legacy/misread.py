@@ -20,9 +20,9 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.notes.texts import capture_plain
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import (
     MARKDOWN,
     comment_spans,
@@ -34,7 +34,7 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.deleting.old_versions import shared_comments_alert
 from pknd.library.deleting.plans import is_joint
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import local_hrefs, vault_of, widest
 from pknd.library.publishing.attachments import MARKUP
 from pknd.social.trust.audiences import readers_in_words, widens
@@ -42,7 +42,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, backlinks, get, get_row
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, backlinks, get, get_row
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import last_by
 from pknd.storage.store.settings import MISREAD
@@ -53,8 +53,8 @@ from pknd.storage.store.sources.standalone import is_standalone
 
 _CODE = "shared-by-mistake"
 _READ_AT_ONCE = 200
-_MOST_IN_STATUS = 5
-_MOST_NOTES = 1000
+_MAX_STATUS_ALERTS = 5
+_MAX_LINKING_NOTES = 1000
 _PATIENCE_SECONDS = 2.0
 """How long after the start a status waits for the search."""
 
@@ -97,8 +97,8 @@ class MisreadItems:
                 await self._searched.wait()
         if not self._found:
             return []
-        found = await self._env.store.read(lambda db: list(islice(self._alerts(db), _MOST_IN_STATUS + 1)))
-        if len(found) > _MOST_IN_STATUS:
+        found = await self._env.store.read(lambda db: list(islice(self._alerts(db), _MAX_STATUS_ALERTS + 1)))
+        if len(found) > _MAX_STATUS_ALERTS:
             advice = Notice("", NextStep(Step.LIST_ALERTS))
             found[-1] = Alert(_CODE, "an earlier pkn shared more pages or files by mistake", advice)
         return found
@@ -133,7 +133,7 @@ class MisreadItems:
                     _CODE, f"an earlier pkn shared {title!r} with {readers}, though {why}", Notice("", step)
                 )
 
-    def _is_meant(self, db: sqlite3.Connection, tagged: Held) -> bool:
+    def _is_meant(self, db: sqlite3.Connection, tagged: StoredRecord) -> bool:
         """Tell whether the user has removed the tag since, or the note's file overrules it."""
         if tagged.record.id in self._meant:
             return True
@@ -194,7 +194,7 @@ class _Search:
         """Map each linked file to the audiences of the notes that link to it."""
         notes = {path.parent: path for path, hrefs, _ in self._links if hrefs}.values()
         roots = [root for path in notes for root in (*roots_of(db, path), vault_of(path) or path.parent)]
-        names, numbered = Names(map(str, widest(roots))), {}
+        names, numbered = FileNameIndex(map(str, widest(roots))), {}
         for source in self._sources if roots else ():
             numbered[number := names.add(str(source.path))] = source
             names.call(number, source.file.names)
@@ -206,12 +206,12 @@ class _Search:
                     shown[numbered[found]].add(audience)
         return shown
 
-    def _is_too_wide(self, db: sqlite3.Connection, file: Held, audiences: set[str]) -> bool:
+    def _is_too_wide(self, db: sqlite3.Connection, file: StoredRecord, audiences: set[str]) -> bool:
         audience = file.record.audience or PUBLIC
         return all(widens(meant, audience) for meant in audiences) and all(
             (note.record.item_id, _Fault.TAG) in self.found
             or widens(note.record.audience or PUBLIC, audience)
-            for note in backlinks(db, file.record.item_id, most=_MOST_NOTES)
+            for note in backlinks(db, file.record.item_id, most=_MAX_LINKING_NOTES)
         )
 
 

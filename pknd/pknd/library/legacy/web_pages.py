@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.publishing.gate import UnsignedRecord, page_drafts
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import with_web_page
 from pknd.storage.environment import Environment
@@ -45,4 +45,4 @@ def _plan(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
     def forget(db: sqlite3.Connection) -> None:
         db.execute("DELETE FROM web_page WHERE item = ?", (item,))
 
-    return [replace(first, along=forget, premises=[same_heads(state_of(db, item))]), *others]
+    return [replace(first, in_transaction=forget, preconditions=[same_heads(state_of(db, item))]), *others]

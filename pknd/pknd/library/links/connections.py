@@ -25,7 +25,7 @@ from pknd.storage.store.records.states import current_version
 
 _TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """The kinds of store change that can alter where a link leads."""
-_MOST_BY_NAME = 5_000
+_MAX_BACKLINKS_BY_NAME = 5_000
 _LINK_CHARS = 500
 """Estimated cache size of one resolved link, in characters."""
 
@@ -98,7 +98,7 @@ class Connections:
                 cuttings.append(_cutting(record.item_id, body.title, record.author, view))
                 del rows[record.item_id]
         cut = {one.id for one in cuttings}
-        by_name = linking_by_name(db, item, most=_MOST_BY_NAME)
+        by_name = linking_by_name(db, item, most=_MAX_BACKLINKS_BY_NAME)
         rows |= {one.record.item_id: one.rowid for one in by_name if cid_text(one.record.item_id) not in cut}
         backlinks = tuple(
             Reference(

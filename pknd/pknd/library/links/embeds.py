@@ -15,10 +15,10 @@ from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import anchor, anchor_in, section
 from pknd.library.links.resolved import EMBEDDED, Links
 
-MOST_EMBEDS = 40
+MAX_EMBEDS = 40
 """Maximum number of embeds in one rendered item, over all nesting levels. Further embeds stay links."""
-MOST_LEVELS = 4
-_MOST_CHARS = 2_000_000
+MAX_EMBED_DEPTH = 4
+_MAX_CHARS = 2_000_000
 """Limit on the total size of the notes embedded in one rendered item."""
 _PLACE = re.compile(r'<div id="text-embedded-note-([0-9]{1,2})"></div>')
 """Placeholder of an embedded note. The sanitizer escapes its characters in text and attributes."""
@@ -57,7 +57,7 @@ class Embeds:
         around = (*around, (text.item, text.part))
         parts, at, embedded = [], 0, list[Text]()
         for picture, item in await asyncio.to_thread(_notes_in, text):
-            if self._count >= MOST_EMBEDS or self._chars > _MOST_CHARS:
+            if self._count >= MAX_EMBEDS or self._chars > _MAX_CHARS:
                 break
             self._count += 1
             if item not in self._loaded:
@@ -73,7 +73,7 @@ class Embeds:
         part = "" if is_title else anchor_in(href)
         if (note.item, part) in around:
             return replace(note, html="", remark="Not shown again: these pages embed each other.")
-        if len(around) > MOST_LEVELS:
+        if len(around) > MAX_EMBED_DEPTH:
             return replace(note, html="", remark="Not shown: too many pages lie within each other.")
         self._chars += len(note.html)
         shown = await asyncio.to_thread(section, note.html, part) if part and note.html else note.html

@@ -32,7 +32,7 @@ _Numbers = int | tuple[int, ...]
 """File numbers under one key. A single one is a bare int, to save memory."""
 
 
-class Names:
+class FileNameIndex:
     """Index that finds the file to which a link points."""
 
     def __init__(self, roots: Iterable[str] = ()) -> None:

@@ -11,10 +11,10 @@ from urllib.parse import unquote
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.library.links.file_names import FOLDER_NOTES, Names, key_of
+from pknd.library.links.file_names import FOLDER_NOTES, FileNameIndex, key_of
 
 _Path = tuple[str, ...]
-_MOST_SPELLINGS = 100
+_MAX_EXTRA_PATHS = 100
 """Limit on how far the link paths with one name may outnumber its items. Paths are compared pairwise."""
 
 
@@ -22,7 +22,7 @@ def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) 
     """Guess which of `items` each link points to, by comparing names. Skip links with no clear match."""
     if not items:
         return {}
-    names, ids = Names(), list(items)
+    names, ids = FileNameIndex(), list(items)
     members: dict[str, list[Cid]] = {}
     for cid, item in items.items():
         name = item.name or item.title
@@ -40,7 +40,7 @@ def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) 
             asking.setdefault("", {}).setdefault(path, []).append(href)
     for group, paths in asking.items():
         meant = members.get(group, [])
-        if len(paths) > len(meant) + _MOST_SPELLINGS:
+        if len(paths) > len(meant) + _MAX_EXTRA_PATHS:
             continue
         files = list(paths.values()) if len(paths) == len(meant) else _by_file(paths)
         # `in_order` says that `items` has the same order as the links.

@@ -35,7 +35,7 @@ class Named:
     private: bool = False  # The name is a nickname that only the user knows.
 
 
-class Names:
+class MentionIndex:
     """Index that finds the person whom an `@Name` means."""
 
     def __init__(
@@ -115,5 +115,5 @@ def mentions_in(
     if not (keys and text):
         return ()
     # The only candidates are `keys`: the people whom the sender listed as mentioned.
-    found = Names(view, keys, audience or "").in_text(text)
+    found = MentionIndex(view, keys, audience or "").in_text(text)
     return tuple({Mention(one.written, did_key(one.people[0])): 0 for one in found if len(one.people) == 1})

@@ -14,9 +14,9 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.links.mention_names import Named, Names
+from pknd.library.links.mention_names import MentionIndex, Named
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.member_names import folded
@@ -24,17 +24,17 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
 from pknd.storage.store.records.version_list import distinct_versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")
 _WRITTEN_KINDS = ("note", "page", "question", "bookmark")
-_MOST_OFFERED, _MOST_WARNINGS = 8, 10
+_MAX_COMPLETIONS, _MAX_WARNINGS = 8, 10
 
 
 @value_class
-class Readers:
+class MentionAudience:
     """People who can read a text. A mention by `@Name` notifies only these people."""
 
     audience: str
@@ -51,29 +51,31 @@ class Offer:
     insert: str
 
 
-def readers_for(view: PeopleView, audience: str) -> Readers:
+def readers_for(view: PeopleView, audience: str) -> MentionAudience:
     """Return the readers of a text that the user publishes for `audience`."""
-    return Readers(audience, (view.neighbours if audience == PUBLIC else view.readers(audience)) | {view.me})
+    return MentionAudience(
+        audience, (view.neighbours if audience == PUBLIC else view.readers(audience)) | {view.me}
+    )
 
 
-def readers_of(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Readers:
+def readers_of(db: sqlite3.Connection, view: PeopleView, item: Cid) -> MentionAudience:
     """Return the readers of an item and of the comments on it."""
     first = (get(db, item) or distinct_versions(db, item)[-1]).record
     audience = first.audience or PUBLIC
     if first.author != view.me and audience == TRUSTED:
         wrote = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
-        return Readers(audience, frozenset({view.me, *(author for (author,) in wrote)}), first.author)
+        return MentionAudience(audience, frozenset({view.me, *(author for (author,) in wrote)}), first.author)
     if only_member(audience) == view.me:
-        return Readers(audience, frozenset({view.me, first.author}))
+        return MentionAudience(audience, frozenset({view.me, first.author}))
     return readers_for(view, audience)
 
 
-def _names(view: PeopleView, readers: Readers) -> Names:
+def _names(view: PeopleView, readers: MentionAudience) -> MentionIndex:
     people = (view.neighbours | view.writers | readers.known) - view.blocked
-    return Names(view, people, readers.audience, readers.known)
+    return MentionIndex(view, people, readers.audience, readers.known)
 
 
-def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, ...]:
+def mentioned(view: PeopleView, text: str, readers: MentionAudience) -> tuple[AuthorId, ...]:
     """List the readers whom a text mentions by `@Name`."""
     if "@" not in text:
         return ()
@@ -82,12 +84,10 @@ def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, 
     return tuple(one for one in people if one in readers.known or readers.through)[: limits.MENTIONS]
 
 
-def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
+def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: PeopleView) -> Item:
     """Record in an item which people it mentions by `@Name`."""
     # An `@` in an attachment or in code is not a mention.
-    text = (
-        _with_title(body, (captured.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(captured.kind, body) else ""
-    )
+    text = _with_title(body, (parsed.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(parsed.kind, body) else ""
     if "@" not in text or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
@@ -132,7 +132,7 @@ def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
     return text
 
 
-def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str, ...]:
+def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> tuple[str, ...]:
     """Warn about each `@Name` in a text that may fail to notify the person meant."""
     if "@" not in text:
         return ()
@@ -157,7 +157,7 @@ def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str
             yield f"{name} can read this, and is told, only if {view.name(readers.through)[0]} trusts them"
 
     distinct = {one.written: one for one in names.in_text(text)}
-    return tuple(dict.fromkeys(line for one in distinct.values() for line in warning(one)))[:_MOST_WARNINGS]
+    return tuple(dict.fromkeys(line for one in distinct.values() for line in warning(one)))[:_MAX_WARNINGS]
 
 
 def comment_mentions(
@@ -196,7 +196,7 @@ class Mentions:
             )
             barred = "may not be able to read this" if readers.through else "cannot read this"
             offers = []
-            for is_out, _, name, one in found[:_MOST_OFFERED]:
+            for is_out, _, name, one in found[:_MAX_COMPLETIONS]:
                 words = names.to_write(one)
                 hints = [] if words == f"@{name}" else [words]
                 hints += [barred] if is_out else view.circles_with(one)
@@ -248,7 +248,9 @@ class Mentions:
         # Do not repeat the warnings of the previous version.
         return tuple(line for line in new if line not in old)
 
-    def publishable(self, db: sqlite3.Connection, request: _Request, edited: Held | None = None) -> _Request:
+    def publishable(
+        self, db: sqlite3.Connection, request: _Request, edited: StoredRecord | None = None
+    ) -> _Request:
         """Replace the user's private nicknames in a request's new mentions by public names."""
         if not has_mentions(request):
             return request
@@ -264,7 +266,7 @@ class Mentions:
             return _with_title(item, read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or "")
         return ""
 
-    def _readers(self, db: sqlite3.Connection, to: str, item: str) -> Readers:
+    def _readers(self, db: sqlite3.Connection, to: str, item: str) -> MentionAudience:
         view = self._people.view
         if item:
             return readers_of(db, view, find_item(db, item).record.item_id)

@@ -19,7 +19,7 @@ from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import get
 
 _WORD = re.compile(r"\w+")
-_MOST_LINES = 200
+_MAX_COMPARED_LINES = 200
 """Limit on the changed lines that are compared for one link. Beyond it the link keeps its target."""
 
 
@@ -75,7 +75,7 @@ def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[i
             old[line] -= 1
         else:
             changed.append(at)
-    if max(len(changed), old.total()) > _MOST_LINES:
+    if max(len(changed), old.total()) > _MAX_COMPARED_LINES:
         return []
     words = {at: _words(href, lines[at]) for at in changed}
     for had in (_words(href, line) for line in old.elements()):

@@ -29,8 +29,8 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
-_MOST_COMPLETIONS = 10
-_MOST_COMMENTS, _MOST_COMMENT_LINKS = 200, 500
+_MAX_COMPLETIONS = 10
+_MAX_COMMENTS, _MAX_COMMENT_LINKS = 200, 500
 """Limits on the comments and links resolved for one item. Comments by strangers come last."""
 _TYPED_CHARS = 200
 _UNFIT = re.compile(r"[\[\]|#\\`<*]")
@@ -73,7 +73,7 @@ class Linking:
         def work(db: sqlite3.Connection) -> list[Completion]:
             origin, _ = self._origin(db, to, folder, item)
             titles, found = Titles(db, origin, friends=True), []
-            for held in named_like(db, typed[:_TYPED_CHARS], origin.audience, most=_MOST_COMPLETIONS):
+            for held in named_like(db, typed[:_TYPED_CHARS], origin.audience, most=_MAX_COMPLETIONS):
                 record = held.record
                 if isinstance(record.body, Item):
                     path = state_of(db, record.item_id).path or TOP
@@ -109,8 +109,8 @@ class Linking:
 
         def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
             about, found = find_item(db, item.id).record, {}
-            left = _MOST_COMMENT_LINKS
-            for one in comments[:_MOST_COMMENTS]:
+            left = _MAX_COMMENT_LINKS
+            for one in comments[:_MAX_COMMENTS]:
                 if (number := one.text.count("[[") + one.text.count("bafyrei")) > left:
                     continue
                 left -= number

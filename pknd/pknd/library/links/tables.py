@@ -28,7 +28,7 @@ from pkn_protocol.records.targets import (
     wanted_target,
 )
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.links.file_names import FOLDER_NOTES, Names
+from pknd.library.links.file_names import FOLDER_NOTES, FileNameIndex
 from pknd.library.links.guesses import guessed, path_in
 from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
 from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
@@ -50,9 +50,9 @@ Scan = Callable[[str], Sequence[str]]
 
 _ENVELOPE_BYTES = 1280
 """Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
-_MOST_WITHOUT_TABLE = 50
+_MAX_SEARCHED_VERSIONS = 50
 """Maximum number of earlier versions to search for a link table."""
-_MOST_NAMESAKES = 5000
+_MAX_NAME_CANDIDATES = 5000
 """Limit on the items tried by name when a text has more links than fit in its record."""
 
 
@@ -333,7 +333,7 @@ def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
             "SELECT block FROM version CROSS JOIN record ON record.rowid = version.record"
             " WHERE version.item = ?1 AND number BETWEEN ?2 - ?3 AND ?2 AND shown"
             " AND has_targets ORDER BY number DESC",
-            (record.item_id, number_of(db, record), _MOST_WITHOUT_TABLE),
+            (record.item_id, number_of(db, record), _MAX_SEARCHED_VERSIONS),
         )
         earlier = (decoded(block).body for (block,) in rows.fetchall())
         packed = next((one.targets for one in earlier if isinstance(one, Item) and one.targets), None)
@@ -345,7 +345,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
     place = path_of(db, record.item_id)
     if place is None:
         return {}
-    names, ids = Names(), []
+    names, ids = FileNameIndex(), []
     for cid in linked_ids(db, record):
         if (path := path_of(db, cid)) and (source := source_at(db, path)):
             names.call(names.add(str(path)), source.file.names)
@@ -368,7 +368,7 @@ def _by_namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
         record.audience,
     )
     # Those of the same import come first.
-    nearest = sorted(rows, key=lambda row: (abs(row[1] - state.begun), row[0]))[:_MOST_NAMESAKES]
+    nearest = sorted(rows, key=lambda row: (abs(row[1] - state.begun), row[0]))[:_MAX_NAME_CANDIDATES]
     return guessed(hrefs, current_items(db, [Cid(cid) for cid, _ in nearest]), in_order=False)
 
 

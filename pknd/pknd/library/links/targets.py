@@ -12,18 +12,18 @@ from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
 from pkn_protocol.records.limits import TITLE_BYTES
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import stem_of_name
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of, possible_links
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
 _SCHEME = "pkn:"
 _WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
-_MOST_NAMES = 50
+_MAX_ALIASES = 50
 """Limit on the aliases of one file."""
 _ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
 _VAULT_MARKS = (
@@ -33,25 +33,25 @@ _VAULT_MARKS = (
 """Files and folders that mark the root of a notes folder or a static site."""
 
 
-def hrefs_of(captured: Captured) -> tuple[str, ...]:
+def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the links in parsed content as written, except those to the web."""
-    found = captured.links
-    if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
-        found = links_of(without_comments(captured.text, captured.media_type))
+    found = parsed.links
+    if not found and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
+        found = links_of(without_comments(parsed.text, parsed.media_type))
     return local_hrefs(found)
 
 
-def private_hrefs(captured: Captured, audience: str | None) -> tuple[str, ...]:
+def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...]:
     """List the links that count as those of a private note, though no reader sees them.
 
     They stand in hidden comments, or in a text that limits its readers. There a stray backtick must not
     make a picture a file of its own. `audience` is that of the text's item, if it has one.
     """
-    is_note = captured.media_type == "text/markdown" or (captured.name or "").lower().endswith(NOTE_SUFFIXES)
-    if (captured.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:
-        return captured.hidden_links
-    unseen = set(local_hrefs(possible_links(captured.text or ""))) - set(hrefs_of(captured))
-    return (*captured.hidden_links, *sorted(unseen))
+    is_note = parsed.media_type == "text/markdown" or (parsed.name or "").lower().endswith(NOTE_SUFFIXES)
+    if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:
+        return parsed.hidden_links
+    unseen = set(local_hrefs(possible_links(parsed.text or ""))) - set(hrefs_of(parsed))
+    return (*parsed.hidden_links, *sorted(unseen))
 
 
 def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
@@ -59,16 +59,16 @@ def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
     return tuple(href for href in hrefs if not href.startswith(_WEB))
 
 
-def names_of(captured: Captured) -> tuple[str, ...]:
+def names_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the other names by which links may refer to a file: its title, aliases and Org ids."""
-    if captured.text is None:
+    if parsed.text is None:
         return ()
-    names = [captured.title, *captured.aliases]
-    if ":ID:" in captured.text:
-        names += [f"id:{found}" for found in _ORG_ID.findall(captured.text)]
-    stem = stem_of_name(captured.name or "")
+    names = [parsed.title, *parsed.aliases]
+    if ":ID:" in parsed.text:
+        names += [f"id:{found}" for found in _ORG_ID.findall(parsed.text)]
+    stem = stem_of_name(parsed.name or "")
     plain = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
-    return tuple(name for name in plain if name and name not in (stem, captured.name))[:_MOST_NAMES]
+    return tuple(name for name in plain if name and name not in (stem, parsed.name))[:_MAX_ALIASES]
 
 
 def named_item(href: str) -> Cid | None:
@@ -92,7 +92,7 @@ class PublishedNames:
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
         roots = widest([*roots_of(db, path), vault_of(path) or path.parent])
-        self._names = Names(map(str, roots))
+        self._names = FileNameIndex(map(str, roots))
         self._items: list[Cid] = []
         for root in roots:
             for source in sources_below(db, root):

@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.paths import MOST_LEVELS, TOP
+from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import former_name, name_key, wanted_target
 from pkn_protocol.values import value_class
@@ -21,11 +21,18 @@ from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.audience_changes import earlier_items, new_item_of
 from pknd.storage.store.records.distinct import distinct_rows
-from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, PRESENT_FOLDER, folder_key
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.item_names import MAX_NAMESAKES, NAMED, PRESENT_FOLDER, folder_key
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    COLUMNS,
+    NO_FEED_ENTRY,
+    VISIBLE,
+    StoredRecord,
+    held_of_row,
+)
 from pknd.storage.store.records.states import state_of
 
-_MOST_LOOKUPS = 2000
+_MAX_LOOKUPS = 2000
 """Limit on lookups for one text, which may be a stranger's."""
 _NO_NAME = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
 """Links that name no item: URLs for other programs, and citations such as [[1]]."""
@@ -51,7 +58,7 @@ _NAMESAKES = (
     " OR audience IN (SELECT circle FROM circle_member WHERE person = :author AND present)"
     " OR :friends AND (author IN (SELECT author FROM person WHERE trust = 'trusted')"
     " OR author IN (SELECT person FROM circle_member WHERE present)))"
-    f" ORDER BY head DESC, time, id LIMIT {MOST_NAMESAKES}"
+    f" ORDER BY head DESC, time, id LIMIT {MAX_NAMESAKES}"
 )
 
 
@@ -140,7 +147,7 @@ class Titles:
     def called(self, key: str) -> Namesake | None:
         """Find the best match for a normalized title or partial path, such as `budget` or `work/budget`."""
         self._lookups += 1
-        if self._lookups > _MOST_LOOKUPS:
+        if self._lookups > _MAX_LOOKUPS:
             return None
         # A title may have a slash of its own.
         found = (one for name in _endings(key) for one in self._named(name, key.removesuffix(name)))
@@ -253,9 +260,9 @@ def name_targets(db: sqlite3.Connection, item: Cid, most: int) -> dict[bytes, st
     return {**{wanted_target(key): key for key in keys}, **{hashed: hashed for hashed in sorted(hashes)}}
 
 
-def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
+def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[StoredRecord]:
     """List the texts that link to an item by its title or path rather than by its id."""
-    found: dict[Cid, Held] = {}
+    found: dict[Cid, StoredRecord] = {}
 
     @cache
     def meant_by(origin: Origin, key: str | bytes) -> Cid | None:
@@ -281,5 +288,5 @@ def _without_label(href: str) -> str:
 
 
 def _endings(path: str) -> list[str]:
-    parts = path.rsplit("/", MOST_LEVELS + 1)
+    parts = path.rsplit("/", MAX_FOLDER_DEPTH + 1)
     return ["/".join(parts[at:]) for at in range(len(parts))]

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.sections import followed_team
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import comment_targets, targets_in
 from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import Origin, name_in_link, names_file, origin_in
@@ -23,7 +23,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_found
 
-_MOST_NAMED = 5
+_MAX_LISTED_NAMES = 5
 _ON_SITE = ("/", "www.")
 
 
@@ -62,10 +62,10 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
     return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
 
 
-def file_warnings(db: sqlite3.Connection, record: Record, captured: Captured) -> tuple[str, ...]:
+def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent) -> tuple[str, ...]:
     """Name the pictures and other files that a text from the disk was published without."""
-    hrefs = hrefs_of(captured)
-    found = targets_in(db, record, captured.text or "", lambda _: hrefs)
+    hrefs = hrefs_of(parsed)
+    found = targets_in(db, record, parsed.text or "", lambda _: hrefs)
     # Org writes [[file:a.png]]. A saved web page has addresses of its own site.
     near = (
         one.replace("[[file:", "[[") for one in hrefs if one not in found and not one.startswith(_ON_SITE)
@@ -96,4 +96,4 @@ def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
 
 
 def _some(names: Sequence[str]) -> str:
-    return short_list([f'"{name}"' for name in names], _MOST_NAMED)
+    return short_list([f'"{name}"' for name in names], _MAX_LISTED_NAMES)

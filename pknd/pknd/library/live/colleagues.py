@@ -11,7 +11,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.live.batches import Clock
 from pkn_protocol.live.presence import Presence
-from pkn_protocol.live.tree import MOST_BYTES
+from pkn_protocol.live.tree import MAX_TREE_BYTES
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.values import dataclass
 from pknd.base.tasks import Tasks
@@ -142,10 +142,10 @@ class Colleagues:
         if (outbox := self._outboxes.get(connection)) is None:
             outbox = self._outboxes[connection] = _Outbox()
             self.tasks.begin(self._empty(connection, outbox))
-        if outbox.size <= 2 * MOST_BYTES:
+        if outbox.size <= 2 * MAX_TREE_BYTES:
             outbox.messages.append(message)
             outbox.size += _size(message)
-            if outbox.size > 2 * MOST_BYTES:
+            if outbox.size > 2 * MAX_TREE_BYTES:
                 self.tasks.begin(connection.close(CloseCode.TOO_SLOW, "the peer takes too few steps"))
 
     async def _empty(self, connection: Connection, outbox: _Outbox) -> None:

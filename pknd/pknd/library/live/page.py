@@ -5,8 +5,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping
 
-from pkn_protocol.live.batches import MOST_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.batches import MAX_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import Drop
@@ -25,7 +25,7 @@ from pknd.storage.store.records.lookup import decoded, time_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
-_MOST_MADE = 64
+_MAX_DRAFT_VERSIONS = 64
 ARRIVAL_SECONDS = 10.0
 """Longest wait for the successor of a page that has gone."""
 
@@ -78,7 +78,7 @@ class Page:
         """
         return self.is_gone or (number not in self.older and not self.erased.isdisjoint(versions))
 
-    def bases(self, tree: Tree, clock: Clock) -> list[Cid]:
+    def bases(self, tree: StepTree, clock: Clock) -> list[Cid]:
         """List the page versions that a shared draft started from, or that were published from it.
 
         `tree` is the draft's edit history. Versions with edits beyond the vector clock `clock` are left out.
@@ -88,7 +88,7 @@ class Page:
         )
         return [*made, *tree.start.versions]
 
-    def is_ahead_of(self, tree: Tree) -> bool:
+    def is_ahead_of(self, tree: StepTree) -> bool:
         """Tell whether the page has changes that the shared draft `tree` lacks, such as an offline edit."""
         return not set(self.state.wording.merged) <= set(self.bases(tree, tree.clock))
 
@@ -97,7 +97,7 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     versions = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND +shown"
         " AND has_draft ORDER BY time DESC LIMIT ?",
-        (item, PAGE, _MOST_MADE),
+        (item, PAGE, _MAX_DRAFT_VERSIONS),
     )
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
     every, state = drops_of(db, item), state_of(db, item)
@@ -152,7 +152,7 @@ def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Sta
     if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:
         return None
     # A version has no hidden comments, but a merge can make code look like one.
-    if len(now.text.encode()) > MOST_TEXT_BYTES or without_comments(now.text, MARKDOWN) != now.text:
+    if len(now.text.encode()) > MAX_TEXT_BYTES or without_comments(now.text, MARKDOWN) != now.text:
         return None
     time = max(one.record.time for one in now.versions)
     if after is not None and time <= after.time:

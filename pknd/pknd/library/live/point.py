@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import field, replace
 
-from pkn_protocol.live.batches import MOST_SEQ, NAME_BYTES, TAB_BYTES, Clock, covers, joined
+from pkn_protocol.live.batches import MAX_SEQ, NAME_BYTES, TAB_BYTES, Clock, covers, joined
 from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.library.live.page import Page
@@ -59,7 +59,7 @@ def point_of(draft: PrivateDraft) -> Point:
                 clock = {bytes.fromhex(tab): int(seq) for tab, seq in given.items()}
                 people = {bytes.fromhex(tab): parse_did_key(str(one)) for tab, one in authors.items()}
                 since = text if isinstance(text := note.get("since"), str) else None
-                is_sound = all(len(tab) == TAB_BYTES and 0 < seq <= MOST_SEQ for tab, seq in clock.items())
+                is_sound = all(len(tab) == TAB_BYTES and 0 < seq <= MAX_SEQ for tab, seq in clock.items())
                 if is_sound and len(key) == 2 * NAME_BYTES:
                     return Point(bytes.fromhex(key), clock, people, ahead, bool(note.get("company")), since)
     return Point()

@@ -107,9 +107,9 @@ def plan_join(
             data = whole.encode()
             return replace(
                 draft,
-                captured=replace(draft.captured, text=whole, data=data, size=len(data), links=links_of(text)),
+                parsed=replace(draft.parsed, text=whole, data=data, size=len(data), links=links_of(text)),
                 is_by_others=True,
-            ).stating(joined=True, draft=draft_field(field, joined((clock, theirs))))
+            ).with_fields(joined=True, draft=draft_field(field, joined((clock, theirs))))
     return None
 
 

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from pkn_protocol.channel import messages as m
 from pkn_protocol.live.batches import Clock, covers, joined
 from pkn_protocol.live.presence import REPEAT_SECONDS
-from pkn_protocol.live.session import Session
-from pkn_protocol.live.tree import MOST_BYTES, Tree
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.live.session import LiveSession
+from pkn_protocol.live.tree import MAX_TREE_BYTES, StepTree
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.colleagues import Colleagues
@@ -25,12 +25,12 @@ from pknd.storage.store.drafts import Standing, delete_drafts, discarded_batches
 
 _PATIENCE_SECONDS = 2.5
 """Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
-_MOST_DIALLED = 3
-_MOST_TRIED = 12
+_MAX_DIALLED_WRITERS = 3
+_MAX_DIALS_PER_ROUND = 12
 """Maximum number of devices dialled between two announcements. Any member can announce fake writers."""
 _REDIAL_SECONDS = 5.0
-_MOST_PEERS = 64
-_MOST_EARLIER = 4
+_MAX_PEERS = 64
+_MAX_EARLIER_DRAFTS = 4
 _RETURN_MS = 10 * 60_000
 """A writer who is back within this time goes on with her colleagues. Later she is asked first."""
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
@@ -61,8 +61,8 @@ class Room:
         self.keys = {one.tree.key for one in drafts}
         """All drafts that the room has had. A tab in any other one must keep its own text."""
         # A clock that is behind must not make a newcomer the host.
-        since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MOST_AHEAD_MS)
-        self.session = Session(
+        since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MAX_AHEAD_MS)
+        self.session = LiveSession(
             self.item, colleagues.me, max(since, env.now()), self.current.tree if self.current else None
         )
         self._patience = env.monotonic() + (_PATIENCE_SECONDS if self._others() else 0)
@@ -124,7 +124,7 @@ class Room:
             self.is_behind = self.session.tree is not None and self.page.is_ahead_of(self.session.tree)
             self.advance()
             # A tab that reads no events saves nothing, and so would let the drafts pile up.
-            if len(self.drafts) > _MOST_EARLIER + 1:
+            if len(self.drafts) > _MAX_EARLIER_DRAFTS + 1:
                 await self.save()
             due = min(repeat, self._patience) if self.session.tree is None else repeat
             await self._changed.wait(max(due - env.monotonic(), 0))
@@ -139,9 +139,9 @@ class Room:
                 self._greeted.add(connection)
                 self.colleagues.send(connection, session.greeting())
         # Each writer calls the first few, so all meet without a connection between every two.
-        for one in others[:_MOST_DIALLED]:
+        for one in others[:_MAX_DIALLED_WRITERS]:
             is_due = self._dialled.get(one, 0) <= self._env.monotonic()
-            if is_due and one.device not in connections and len(self._dialled) < _MOST_TRIED:
+            if is_due and one.device not in connections and len(self._dialled) < _MAX_DIALS_PER_ROUND:
                 self._dialled[one] = self._env.monotonic() + _REDIAL_SECONDS
                 self.colleagues.dial(self.item, one)
 
@@ -162,7 +162,7 @@ class Room:
     def _needs_start(self) -> bool:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._patience or not self._others()
-        is_outdated = self.page.is_ahead_of(tree) or tree.size > MOST_BYTES // 4
+        is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
         return is_outdated and self.session.is_idle_host and covers(self.page.published, tree.whole_clock())
 
     def _admits(self, connection: Connection) -> bool:
@@ -180,11 +180,11 @@ class Room:
         if isinstance(message, m.Discarded):
             self._hear_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
             return
-        if not self._admits(connection) or (device not in peers and len(peers) >= _MOST_PEERS):
+        if not self._admits(connection) or (device not in peers and len(peers) >= _MAX_PEERS):
             return
         if isinstance(message, m.Begin) and (
             self.page.has_erased(message.start.versions)
-            or message.start.time > self._env.now() + MOST_AHEAD_MS
+            or message.start.time > self._env.now() + MAX_AHEAD_MS
         ):
             return
         if self._connections.get(device) is not connection:
@@ -199,13 +199,13 @@ class Room:
         self.advance()
 
     def _hear_discarded(self, sender: m.Contact, clock: Clock) -> None:
-        has_room = sender in self._discarded or len(self._discarded) < _MOST_PEERS
+        has_room = sender in self._discarded or len(self._discarded) < _MAX_PEERS
         # A writer who has become a reader can still discard.
         if has_room and is_member(self.people.view, self.circle, sender.author):
             self._discarded[sender] = clock
             self.advance()
 
-    def is_discarded(self, tree: Tree, tab: bytes) -> bool:
+    def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
         """Tell whether a tab's own writer has discarded all its batches in a tree's line."""
         clocks = (clock for by, clock in self._discarded.items() if by.author == tree.typist(tab))
         return any(tree.clock[tab] <= clock.get(tab, 0) for clock in clocks)
@@ -258,7 +258,7 @@ class Room:
         known = self.known() if others else {}
         found = [one for one in others if not covers(known, one.tree.clock) and not self._is_erased(one)]
         # A hostile writer could fill the disk with starts. Drafts in which the user typed all stay.
-        return [one for one in found if one.has_own or one in found[-_MOST_EARLIER:]]
+        return [one for one in found if one.has_own or one in found[-_MAX_EARLIER_DRAFTS:]]
 
     def _is_erased(self, draft: StoredDraft) -> bool:
         return self.page.has_erased(draft.tree.start.versions, draft.number)

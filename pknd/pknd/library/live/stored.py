@@ -8,7 +8,7 @@ from dataclasses import field
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
 from pkn_protocol.live.batches import Clock
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
@@ -18,7 +18,7 @@ from pknd.storage.store.drafts import DraftRow, Standing, draft_rows, read_tree,
 @dataclass(slots=True, eq=False)
 class StoredDraft:
     item: Cid
-    tree: Tree
+    tree: StepTree
     time: int
     standing: Standing = Standing.ALONE
     was_open: bool = False

@@ -9,7 +9,7 @@ from typing import Any
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.live import batches as b
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
@@ -36,11 +36,11 @@ def _checked_text(text: object, most: int) -> str:
 class Tab:
     def __init__(self, room: Room, tab: bytes) -> None:
         self.room, self.id, self.wakeup = room, tab, Wakeup()
-        self._tree: Tree | None = None
+        self._tree: StepTree | None = None
         self._head = b""
         self._loose: tuple[bytes, bytes | None] | None = None
         self._people: Event | None = None
-        self._earlier: list[tuple[Tree, int, list[Event]]] = []
+        self._earlier: list[tuple[StepTree, int, list[Event]]] = []
 
     async def events(self) -> AsyncIterator[Event]:
         """Yield events for what has changed since the last event, once the draft is saved to disk."""
@@ -60,8 +60,8 @@ class Tab:
         Accepted edits come back through `events`. If another tab's edits came first, no error is raised.
         The draft then moves on without the submitted edits.
         """
-        if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MOST_RUN:
-            raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MOST_RUN} batches are expected")
+        if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MAX_RUN_BATCHES:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MAX_RUN_BATCHES} batches are expected")
         self._offer(head, [self._batch(one) for one in batches])
 
     def join(self, key: str, head: str, steps: str) -> None:
@@ -78,12 +78,12 @@ class Tab:
                 me = self.room.colleagues.me.author
                 gone = {tab for tab in last if self.room.is_discarded(draft.tree, tab)}
                 batches = sorted(last.values(), key=lambda one: (one.author != me, one.tab in gone))
-                first, *others = (replace(one, steps="") for one in batches[: b.MOST_RUN])
-                self._offer(head, [replace(first, steps=_checked_text(steps, b.MOST_STEP_BYTES)), *others])
+                first, *others = (replace(one, steps="") for one in batches[: b.MAX_RUN_BATCHES])
+                self._offer(head, [replace(first, steps=_checked_text(steps, b.MAX_STEP_BYTES)), *others])
                 return
 
     def point(self, cursor: str) -> None:
-        self.room.session.point(self.id, _checked_text(cursor, b.MOST_CURSOR_BYTES))
+        self.room.session.point(self.id, _checked_text(cursor, b.MAX_CURSOR_BYTES))
         self.room.advance()
 
     async def forget(self, key: str) -> None:
@@ -102,7 +102,7 @@ class Tab:
         room, parent = self.room, from_hex(head, b.NAME_BYTES)
         if room.current is None or room.ended is not None:
             return
-        if sum(one.size for one in batches) > b.MOST_RUN_BYTES:
+        if sum(one.size for one in batches) > b.MAX_RUN_BYTES:
             raise DomainError(ErrorCode.TOO_LARGE, "the change is too large to share at once")
         if not room.current.tree.has_room(batches):
             raise DomainError(ErrorCode.TOO_LARGE, "the shared draft is full", "publish it, then go on")
@@ -113,12 +113,12 @@ class Tab:
     def _batch(self, given: object) -> b.Batch:
         fields = given if isinstance(given, dict) else {}
         tab, seq = from_hex(fields.get("tab"), b.TAB_BYTES), fields.get("seq")
-        if type(seq) is not int or not 0 < seq <= b.MOST_SEQ:
+        if type(seq) is not int or not 0 < seq <= b.MAX_SEQ:
             raise DomainError(ErrorCode.BAD_REQUEST, "a batch needs a positive number")
         # A batch that is carried over keeps its author.
         tree = self.room.session.tree
         author = (tree and tree.authors.get(tab)) or self.room.colleagues.me.author
-        return b.Batch(tab, seq, author, _checked_text(fields.get("steps"), b.MOST_STEP_BYTES))
+        return b.Batch(tab, seq, author, _checked_text(fields.get("steps"), b.MAX_STEP_BYTES))
 
     def _changes(self) -> Iterator[Event]:
         if (tree := self.room.session.tree) is None:
@@ -142,7 +142,7 @@ class Tab:
             yield people
         yield from self._earlier_drafts()
 
-    def _company(self, tree: Tree) -> Event:
+    def _company(self, tree: StepTree) -> Event:
         room = self.room
         present = [one.writer for one in room.colleagues.writing(room.item)]
         cursors = (one for one in room.session.cursors.values() if one.place and one.writer in present)
@@ -162,7 +162,7 @@ class Tab:
             ],
         }
 
-    def _typists(self, tree: Tree, present: Collection[AuthorId]) -> Iterator[Event]:
+    def _typists(self, tree: StepTree, present: Collection[AuthorId]) -> Iterator[Event]:
         """Describe the tabs with unpublished batches. Those numbered up to `after` are published."""
         room, published = self.room, self.room.page.published
         for tab, seq in tree.clock.items():
@@ -201,11 +201,11 @@ class Tab:
             yield {"type": "earlier", "drafts": shapes}
 
 
-def _leading(tree: Tree, known: b.Clock) -> int:
+def _leading(tree: StepTree, known: b.Clock) -> int:
     return len(list(takewhile(lambda one: one.is_in(known), tree.batches(tree.line))))
 
 
-def _start(tree: Tree) -> Event:
+def _start(tree: StepTree) -> Event:
     start = tree.start
     return {"key": tree.key.hex(), "title": start.title, "tags": list(start.tags), "text": start.text}
 

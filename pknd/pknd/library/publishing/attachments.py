@@ -13,12 +13,12 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.library.publishing.premises import Premise, no_new_links, same_heads
+from pknd.library.publishing.preconditions import Precondition, no_new_links, same_heads
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COLUMNS, Held, backlinks, held_of_row, versions
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, backlinks, held_of_row, versions
 from pknd.storage.store.records.places import is_marked_attached, place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
@@ -29,20 +29,20 @@ from pknd.storage.store.sources.standalone import is_standalone
 
 MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
 """Suffixes of files that count as notes, never as attachments."""
-_MOST_NOTES = 10_000
+_MAX_LINKING_NOTES = 10_000
 
 
 @value_class
 class Attachment:
     """Plan for an attached file whose note is being deleted: delete it, keep it, or narrow its audience."""
 
-    held: Held
+    held: StoredRecord
     item: Item
     now: str | None  # the future audience; None if the file is deleted too
-    notes: tuple[Held, ...] = ()  # the notes that still embed the file
+    notes: tuple[StoredRecord, ...] = ()  # the notes that still embed the file
     is_standalone: bool = False  # the file may be an item in its own right, so it is left alone
     pages: frozenset[Cid] = frozenset()  # the deleted items that show it
-    premises: tuple[Premise, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
 
     @property
     def audience(self) -> str:
@@ -73,7 +73,7 @@ def attachments_of(
             if not _came_with(db, cid, item, own[0].item_id):
                 found[cid] = Attachment(held, item, audience, is_standalone=True)
                 continue
-            linking = (*backlinks(db, cid, most=_MOST_NOTES), *_trashed_notes(db, cid))
+            linking = (*backlinks(db, cid, most=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
             notes = tuple(
                 one
                 for one in linking
@@ -85,8 +85,8 @@ def attachments_of(
             now = _narrowed(audience, showing, people) if showing else None
             pages = frozenset({own[0].item_id, *(one.record.item_id for one in linking)} & gone)
             pages = pages.union(*(found[one].pages for one in pages if one in found))
-            premises = (same_heads(state_of(db, cid)), no_new_links(db, cid))
-            found[cid] = Attachment(held, item, now, notes, pages=pages, premises=premises)
+            preconditions = (same_heads(state_of(db, cid)), no_new_links(db, cid))
+            found[cid] = Attachment(held, item, now, notes, pages=pages, preconditions=preconditions)
             if now is None:
                 gone.add(cid)
                 waiting.append(cid)
@@ -121,7 +121,7 @@ def as_annex(body: Item) -> Item:
     return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
 
-def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[Held]:
+def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND EXISTS"  # noqa: S608
         " (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND trashed NOT NULL)",
@@ -140,7 +140,7 @@ def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> st
 
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
-) -> Iterator[tuple[Held, Item]]:
+) -> Iterator[tuple[StoredRecord, Item]]:
     """Yield the files attached to a note, given its versions in `note`. Skip files whose id is in `but`."""
     targets: dict[Cid, str] = {}
     for record in note:

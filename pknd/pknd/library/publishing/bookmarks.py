@@ -9,25 +9,25 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, CaptureError, ItemKind
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.parsed_content import CaptureError, ItemKind, ParsedContent
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, Held, get_row
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, StoredRecord, get_row
 from pknd.storage.store.sources.feeds import feed_title
 
 _NOTE = "text/markdown"
 
 
-def bookmark(url: str, note: str | None, title: str | None) -> Captured:
+def bookmark(url: str, note: str | None, title: str | None) -> ParsedContent:
     """Build a bookmark from a URL and a Markdown note. Raises CaptureError if either is invalid."""
     if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
     data = note.encode("utf-8") if note else None
     readers = read_front_matter(note or "").readers
-    return Captured(
+    return ParsedContent(
         kind=ItemKind.BOOKMARK,
         title=title or address_title(url),
         media_type=_NOTE,
@@ -48,7 +48,7 @@ def address_title(url: str) -> str:
 
 def own_bookmark(
     db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
-) -> Held | None:
+) -> StoredRecord | None:
     """Find the user's newest bookmark of a URL, preferring one that is shared with `audience`.
 
     Items of `kind` that have this URL count as bookmarks too.
@@ -65,12 +65,12 @@ def own_bookmark(
     )
 
 
-def is_feed_entry(db: sqlite3.Connection, held: Held) -> bool:
+def is_feed_entry(db: sqlite3.Connection, held: StoredRecord) -> bool:
     """Tell whether an item came from a feed."""
     return feed_title(db, held.record) is not None
 
 
-def _is_of(held: Held, url: str) -> bool:
+def _is_of(held: StoredRecord, url: str) -> bool:
     item = held.record.body
     # A wiki page may have an address as well; its content is no note.
     return isinstance(item, Item) and item.url == url and (item.payload is None or item.payload.type == _NOTE)
@@ -90,7 +90,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
         ) from error
 
 
-def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
+def carried_bookmark(before: StoredRecord, item: Item, note: str, *, is_new: bool) -> ParsedContent:
     """Build a bookmark's next version: the title, tags and URL of version `before`, with the text `note`."""
     return replace(
         bookmark(item.url or "", note, item.title),

@@ -21,13 +21,13 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
-from pkn_protocol.records.recognised import Part, fitting, kind_of, write_part
+from pkn_protocol.records.recognised import RecognisedPart, fitting, kind_of, write_part
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, page_fields
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
-from pknd.library.publishing.premises import Premise
+from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
 from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.read_only import check_writer
@@ -48,7 +48,7 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page
 
-Along = Callable[[sqlite3.Connection], object]
+TransactionStep = Callable[[sqlite3.Connection], object]
 """Further changes of the database, in the transaction that stores some records."""
 
 
@@ -71,16 +71,16 @@ class UnsignedRecord:
     readers_of: Cid | None = None
     """A version whose readers alone may get it. In a team with a newcomer, that takes the version's key."""
     needs_admin: bool = False
-    along: Along | None = None
-    premises: Sequence[Premise] = field(kw_only=True)
+    in_transaction: TransactionStep | None = None
+    preconditions: Sequence[Precondition] = field(kw_only=True)
 
 
 def retraction_draft(
     audience: str | None,
     item: Cid,
-    *premises: Premise,
+    *preconditions: Precondition,
     extra: dict[str, Value] | None = None,
-    along: Along | None = None,
+    in_transaction: TransactionStep | None = None,
 ) -> UnsignedRecord:
     return UnsignedRecord(
         "retraction",
@@ -90,23 +90,27 @@ def retraction_draft(
         extra,
         body=Retraction(),
         older_keys=True,
-        along=along,
-        premises=premises,
+        in_transaction=in_transaction,
+        preconditions=preconditions,
     )
 
 
 def page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that keep a bookmark's web page, for the user's devices alone."""
     return [
-        UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, premises=())
+        UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, preconditions=())
         for fields in page_fields(version.id, page)
     ]
 
 
-def word_drafts(version: Record, parts: Iterable[Part], *premises: Premise) -> list[UnsignedRecord]:
+def word_drafts(
+    version: Record, parts: Iterable[RecognisedPart], *preconditions: Precondition
+) -> list[UnsignedRecord]:
     """Draft the comments that carry a file's recognised words to exactly its readers."""
     written = (write_part(version, one) for part in parts for one in fitting(part, kind_of(version)))
-    draft = partial(UnsignedRecord, "comment", version.audience, version.item_id, (), premises=premises)
+    draft = partial(
+        UnsignedRecord, "comment", version.audience, version.item_id, (), preconditions=preconditions
+    )
     return [draft(extra, version.expires, body=body, readers_of=version.id) for body, extra in written]
 
 
@@ -146,10 +150,12 @@ class Gate:
         # An earlier write may share the transaction.
         refresh_stale(db, view.near)
 
-    def admit(self, record: Record, premises: Iterable[Premise], *, needs_admin: bool = False) -> None:
+    def admit(
+        self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
+    ) -> None:
         """Raise DomainError unless a record's premises hold, and the user's role allows it."""
         db, audience, is_retraction = self._db, record.audience or PUBLIC, record.kind == "retraction"
-        for check in premises:
+        for check in preconditions:
             check(db)
         if name_in(audience) is None:
             return
@@ -189,7 +195,7 @@ class Gate:
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
         for fields in hidden_fields(text.id, passages) if passages else ():
-            draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, premises=())
+            draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, preconditions=())
             expect_added(self.store(sign_draft(self._env, draft)), text)
             self.travelling.insert(0, self.travelling.pop())  # The other devices need it before the text.
 
@@ -197,7 +203,7 @@ class Gate:
         for part in page_drafts(version, page):
             expect_added(self.store(sign_draft(self._env, part)), version)
 
-    def store_words(self, version: Record, parts: Iterable[Part]) -> None:
+    def store_words(self, version: Record, parts: Iterable[RecognisedPart]) -> None:
         for draft in word_drafts(version, parts):
             expect_added(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
 

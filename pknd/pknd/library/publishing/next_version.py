@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from pkn_protocol.pages.rules import names_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import FORMER_NAMES
 from pkn_protocol.records.model import Item
@@ -20,7 +20,7 @@ def time_after(now: int, earlier: Iterable[int]) -> int:
 
     Skip times far in the future, because readers would hide a record dated after them.
     """
-    return max([now, *(time + 1 for time in earlier if time < now + MOST_AHEAD_MS)])
+    return max([now, *(time + 1 for time in earlier if time < now + MAX_AHEAD_MS)])
 
 
 def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[Cid], now: int) -> int:

@@ -26,7 +26,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
@@ -42,15 +42,15 @@ from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.gate import (
-    Along,
     Gate,
+    TransactionStep,
     UnsignedRecord,
     check_writable,
     expect_added,
     sign_draft,
 )
 from pknd.library.publishing.next_version import version_time, with_lasting
-from pknd.library.publishing.premises import Overtaken, Premise, replanning
+from pknd.library.publishing.preconditions import Precondition, WriteConflict, replanning
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.social.people.service import People
@@ -91,7 +91,7 @@ def _setter(
 class UnsignedVersion:
     """New item, or new version of an item, that is not signed yet."""
 
-    captured: Captured
+    parsed: ParsedContent
     audience: str
     item: Cid | None = None  # None for a new item
     replaces: tuple[Cid, ...] = ()
@@ -127,9 +127,9 @@ class UnsignedVersion:
     hides_as_before: bool = False
     """Whether a passage that an earlier release hid from the item's readers stays hidden."""
     batch: bytes | None = None  # shared by the first versions of one import
-    premises: tuple[Premise, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
 
-    stating = _setter(Item)
+    with_fields = _setter(Item)
 
     @property
     def extra(self) -> dict[str, Value]:
@@ -142,20 +142,20 @@ class UnsignedVersion:
         }
         return {name: value for name, value in fields.items() if value}
 
-    def parted(self) -> tuple[Captured, Sequence[Insertion]]:
+    def parted(self) -> tuple[ParsedContent, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
         if self.audience == PRIVATE:
-            return self.captured, ()
-        return for_others(self.captured, as_before=self.hides_as_before)
+            return self.parsed, ()
+        return for_others(self.parsed, as_before=self.hides_as_before)
 
     @property
-    def content(self) -> Captured:
+    def content(self) -> ParsedContent:
         """Return the content for readers, without private comments such as `<!-- -->`. Blocking."""
         return self.parted()[0]
 
 
 @value_class
-class Made:
+class SignedDraft:
     """Signed draft that is ready to be stored."""
 
     record: Record
@@ -168,7 +168,7 @@ class Made:
 
 @dataclass
 class _Deferred:
-    file: Made
+    file: SignedDraft
 
 
 class Publisher:
@@ -193,7 +193,7 @@ class Publisher:
         # Weak, so that the files of a refused text are forgotten.
         self._waiting = WeakValueDictionary[Cid, _Deferred]()
 
-    async def publish(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
+    async def publish(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
         """Sign, store and announce drafts. Return when all are on disk.
 
         Raises:
@@ -204,7 +204,7 @@ class Publisher:
         await self.commit(made)
         return made
 
-    def check_room(self, made: Sequence[Made]) -> None:
+    def check_room(self, made: Sequence[SignedDraft]) -> None:
         """Raise DomainError if the disk has no room for these records. Call it before `commit`. Blocking."""
         self.check_bytes(sum(_bytes_needed(one) for one in made))
 
@@ -220,25 +220,25 @@ class Publisher:
     def keep_metadata(self) -> bool:
         return self._config.config.keep_metadata
 
-    def described(self, captured: Captured) -> Captured:
+    def described(self, parsed: ParsedContent) -> ParsedContent:
         """Add the metadata and text extracted from an audio, video or document file. Blocking."""
-        return described(captured, self.media)
+        return described(parsed, self.media)
 
-    async def sign(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
+    async def sign(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
         return await asyncio.to_thread(self.make_all, drafts) if drafts else []
 
-    def make_all(self, drafts: Sequence[UnsignedVersion]) -> list[Made]:
+    def make_all(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
         """Turn drafts into signed records, without storing them. Blocking.
 
         Raises CaptureError or DomainError if a draft cannot be published.
         """
-        drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
+        drafts = [replace(draft, parsed=self.described(draft.parsed)) for draft in drafts]
         analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
         made = [self.make(draft, one) for draft, one in zip(drafts, analysed, strict=True)]
         self.check_room(made)
         return made
 
-    def make_file(self, draft: UnsignedVersion) -> Made:
+    def make_file(self, draft: UnsignedVersion) -> SignedDraft:
         """Sign a draft, and move its large blocks to disk, since a commit may have many files. Blocking."""
         [made] = self.make_all([draft])
         if made.plan is None:
@@ -247,10 +247,10 @@ class Publisher:
         for cid, block in large.items():
             self._env.store.files.write(cid, block)
         plan = replace(made.plan, blocks=tuple(one for one in made.plan.blocks if one[0] not in large))
-        draft = replace(made.draft, captured=replace(made.draft.captured, data=b""))
+        draft = replace(made.draft, parsed=replace(made.draft.parsed, data=b""))
         return replace(made, plan=plan, draft=draft, on_disk=[(cid, len(large[cid])) for cid in large])
 
-    def make(self, draft: UnsignedVersion, analysed: Analysed) -> Made:
+    def make(self, draft: UnsignedVersion, analysed: Analysed) -> SignedDraft:
         """Turn a draft into a signed record. A non-public payload gets a key of its own. Blocking.
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
@@ -259,11 +259,11 @@ class Publisher:
         if self._would_reveal(draft):
             draft = replace(draft, hides_as_before=True)
             [analysed] = analyse_items([wording_of(draft.content, self.default_lang)])
-        captured, hidden = draft.parted()
+        parsed, hidden = draft.parted()
         traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
         plan = (
             plan_payload(
-                _kept(captured),
+                _kept(parsed),
                 sealed=draft.audience != PUBLIC,
                 random_bytes=self._env.random_bytes,
                 traces=traces,
@@ -272,41 +272,48 @@ class Publisher:
             else same_payload(draft.same_as)
         )
         payload = None if plan is None else plan.payload
-        body = item_body(draft.fields, captured, analysed, payload=payload)
+        body = item_body(draft.fields, parsed, analysed, payload=payload)
         body, time, text = self._completed(body, draft)
-        if text is not None and text != draft.captured.text:
-            return self.make(replace(draft, captured=_respelled(draft.captured, text)), analysed)
-        body = with_mentions(body, captured, draft.audience, self.people)
+        if text is not None and text != draft.parsed.text:
+            return self.make(replace(draft, parsed=_respelled(draft.parsed, text)), analysed)
+        body = with_mentions(body, parsed, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
-        kind, extra = captured.kind.value, draft.extra or None
+        kind, extra = parsed.kind.value, draft.extra or None
         whole = UnsignedRecord(
-            kind, draft.audience, draft.item, draft.replaces, extra, draft.expires, body=body, premises=()
+            kind,
+            draft.audience,
+            draft.item,
+            draft.replaces,
+            extra,
+            draft.expires,
+            body=body,
+            preconditions=(),
         )
-        record = sign_draft(self._env, whole, time=time, dated=captured.dated)
-        return Made(record, plan, draft, analysed.sketch, hidden)
+        record = sign_draft(self._env, whole, time=time, dated=parsed.dated)
+        return SignedDraft(record, plan, draft, analysed.sketch, hidden)
 
     def _would_reveal(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
         items = draft.fields.was if draft.item is None else (draft.item,)
-        if not items or not (passages := former_comments(draft.captured)):
+        if not items or not (passages := former_comments(draft.parsed)):
             return False
         return self._env.store.read_now(lambda db: was_hidden(db, passages, items, self.people.me))
 
     async def commit(
         self,
-        records: Sequence[Made | UnsignedRecord],
-        *premises: Premise,
-        along: Along | None = None,
-        refused: Callable[[Made, DomainError], None] | None = None,
+        records: Sequence[SignedDraft | UnsignedRecord],
+        *preconditions: Precondition,
+        in_transaction: TransactionStep | None = None,
+        refused: Callable[[SignedDraft, DomainError], None] | None = None,
     ) -> list[tuple[Record, Outcome]]:
         """Store versions and then the other records in one transaction, and announce them. Return the others.
 
-        The transaction first checks `premises`, the premises of each record, and the user's role. A failed
-        check raises DomainError and stores nothing. With `refused`, such a version alone is left out.
+        The transaction first checks `preconditions`, the premises of each record, and the user's role. A
+        failed check raises DomainError and stores nothing. With `refused`, such a version alone is left out.
         """
-        env, made = self._env, [one for one in records if isinstance(one, Made)]
-        if not premises and any(one.draft.item and not one.draft.premises for one in made):
+        env, made = self._env, [one for one in records if isinstance(one, SignedDraft)]
+        if not preconditions and any(one.draft.item and not one.draft.preconditions for one in made):
             raise ValueError("a later version needs premises")
         linked = {cid for one in made for cid in body_of(one.record).links} if self._waiting else ()
         made += [waiting.file for cid in linked if (waiting := self._waiting.get(cid))]
@@ -320,11 +327,11 @@ class Publisher:
 
         def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, Outcome]]]:
             gate, admitted, stored = Gate(db, env, self.people), [], []
-            for check in premises:
+            for check in preconditions:
                 check(db)
             for one in made:
                 try:
-                    gate.admit(one.record, one.draft.premises)
+                    gate.admit(one.record, one.draft.preconditions)
                     admitted.append(one)
                 except DomainError as error:
                     if refused is None:
@@ -332,7 +339,7 @@ class Publisher:
                     refused(one, error)
             others = [(one, sign_draft(env, one)) for one in records if isinstance(one, UnsignedRecord)]
             for draft, record in others:
-                gate.admit(record, draft.premises, needs_admin=draft.needs_admin)
+                gate.admit(record, draft.preconditions, needs_admin=draft.needs_admin)
             if admitted:
                 self._store_versions(db, gate, admitted)
             for draft, record in others:
@@ -343,7 +350,7 @@ class Publisher:
             # Only now, since an erasure may just have cleaned them.
             for one in (one for one in admitted if one.draft.same_as is not None):
                 gate.renew_words(one.record)
-            for finish in filter(None, (*(draft.along for draft, _ in others), along)):
+            for finish in filter(None, (*(draft.in_transaction for draft, _ in others), in_transaction)):
                 finish(db)
             return gate, stored
 
@@ -356,12 +363,12 @@ class Publisher:
             self._announce(gate.travelling)
         return stored
 
-    def defer(self, file: Made, *premises: Premise) -> Callable[[], Awaitable[None]]:
+    def defer(self, file: SignedDraft, *preconditions: Precondition) -> Callable[[], Awaitable[None]]:
         """Let a file join the commit of a version that links to it. The result commits it if none has."""
 
         async def commit() -> None:
             if self._waiting.pop(deferred.file.record.id, None):
-                await self.commit([file], *premises)
+                await self.commit([file], *preconditions)
 
         self._waiting[file.record.id] = deferred = _Deferred(file)
         return commit
@@ -376,14 +383,28 @@ class Publisher:
         await replanning(act)
 
     async def write_public(
-        self, kind: str, body: Body, *, replaces: tuple[Cid, ...] = (), along: Along | None = None
+        self,
+        kind: str,
+        body: Body,
+        *,
+        replaces: tuple[Cid, ...] = (),
+        in_transaction: TransactionStep | None = None,
     ) -> None:
         """Publish a profile or a vouch."""
         await self.commit(
-            [UnsignedRecord(kind, PUBLIC, replaces=replaces, body=body, along=along, premises=())]
+            [
+                UnsignedRecord(
+                    kind,
+                    PUBLIC,
+                    replaces=replaces,
+                    body=body,
+                    in_transaction=in_transaction,
+                    preconditions=(),
+                )
+            ]
         )
 
-    def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[Made]) -> None:
+    def _store_versions(self, db: sqlite3.Connection, gate: Gate, made: Sequence[SignedDraft]) -> None:
         files, arrivals = self._env.store.files, []
         for one in made:
             # Each version has its own copy, so that older ones can be erased.
@@ -400,7 +421,7 @@ class Publisher:
             if one.on_disk and len(put_files(db, files, one.on_disk, record=outcome.rowid)) < len(
                 one.on_disk
             ):
-                raise Overtaken("the store has just deleted its unused files")
+                raise WriteConflict("the store has just deleted its unused files")
             if one.plan is not None:
                 blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
                 if one.plan.same_as is not None:
@@ -413,7 +434,7 @@ class Publisher:
         put_blocks(db, files, blocks)
         for one, outcome in zip(made, outcomes, strict=True):
             gate.store_hidden(one.record, one.hidden)
-            keep_text(db, outcome.rowid, one.record, one.draft.captured)
+            keep_text(db, outcome.rowid, one.record, one.draft.parsed)
             if (original := one.draft.words_from) is not None:
                 gate.store_words(one.record, stored_words(db, original).parts)
             if one.draft.source is not None and one.draft.moved_from is not None:
@@ -431,7 +452,7 @@ class Publisher:
 
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
-        hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
+        hrefs, item, now = hrefs_of(draft.parsed), draft.item, self._env.now()
         body = as_annex(with_web_page(body, plain_text(draft.web_page)) if draft.web_page else body)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
@@ -463,7 +484,7 @@ class Publisher:
 
     def _opened(self, body: Item, draft: UnsignedVersion, kind_before: str) -> Item:
         """When an item becomes a page for trusted people to edit, let this device accept their edits."""
-        opens = (draft.captured.kind, draft.audience) == (
+        opens = (draft.parsed.kind, draft.audience) == (
             ItemKind.PAGE,
             TRUSTED,
         ) and kind_before != ItemKind.PAGE
@@ -485,11 +506,11 @@ class Publisher:
         origin = Origin(
             self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
         )
-        if draft.replaces and draft.captured.text and not draft.targets:
-            files, whole = self._env.store.files, draft.captured.text
+        if draft.replaces and draft.parsed.text and not draft.targets:
+            files, whole = self._env.store.files, draft.parsed.text
             stated, text = renew_links(db, files, whole, stated, origin, draft.replaces)
             # A file's text stays as it is, and so does a text of which only a part was read.
-            if draft.source is not None or draft.captured.data != whole.encode():
+            if draft.source is not None or draft.parsed.data != whole.encode():
                 text = None
         targets = with_titles(
             db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
@@ -497,27 +518,27 @@ class Publisher:
         return targets, text
 
 
-def _respelled(captured: Captured, text: str) -> Captured:
-    data, links = text.encode(), links_of(without_comments(text, captured.media_type))
-    return replace(captured, text=text, data=data, size=len(data), links=links)
+def _respelled(parsed: ParsedContent, text: str) -> ParsedContent:
+    data, links = text.encode(), links_of(without_comments(text, parsed.media_type))
+    return replace(parsed, text=text, data=data, size=len(data), links=links)
 
 
 def _own_file(own: FileReference) -> OwnFile:
     return OwnFile(own.path, own.size, own.mtime_ns, own.key, own.chunks, own.pieces)
 
 
-def _source(made: Made) -> Source | None:
+def _source(made: SignedDraft) -> Source | None:
     if made.draft.source is None:
         return None
     return Source(made.draft.source, made.record.item_id, made.record.id)
 
 
-def _kept(captured: Captured) -> Captured:
+def _kept(parsed: ParsedContent) -> ParsedContent:
     """Mark a browser upload for copying into the store, because its temporary file will be deleted."""
-    return replace(captured, is_copied=True) if captured.path and is_uploaded(captured.path) else captured
+    return replace(parsed, is_copied=True) if parsed.path and is_uploaded(parsed.path) else parsed
 
 
-def _bytes_needed(made: Made) -> int:
+def _bytes_needed(made: SignedDraft) -> int:
     # The record, its index entries and its pages in SQLite's log take about twice its bytes again.
     blocks = () if made.plan is None else made.plan.blocks
     copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None

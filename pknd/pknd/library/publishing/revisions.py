@@ -7,8 +7,8 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.bodies import repeated_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
-from pknd.formats.capture.captured import Captured
-from pknd.library.publishing.premises import goes_on
+from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.own_circles import PUBLIC
 
@@ -16,22 +16,22 @@ from pknd.social.trust.own_circles import PUBLIC
 def draft_next(
     state: ItemState,
     base: Record,
-    captured: Captured,
+    parsed: ParsedContent,
     replaces: tuple[Cid, ...],
     *,
     has_new_text: bool = True,
 ) -> UnsignedVersion:
     """Draft the version after `base`, with all its fields. A caller that wants otherwise replaces them.
 
-    A new text brings its own links. If `captured` has no content, that of `base` stays. The publisher adds
+    A new text brings its own links. If `parsed` has no content, that of `base` stays. The publisher adds
     the fields that follow from the item's state, such as its folder and level. `state` must be from the
     snapshot in which `base` was chosen.
     """
     body = body_of(base)
-    keeps_content = captured.data is None and captured.path is None and body.payload is not None
+    keeps_content = parsed.data is None and parsed.path is None and body.payload is not None
     links = origin_of(body) if has_new_text else body.links
     return UnsignedVersion(
-        captured,
+        parsed,
         base.audience or PUBLIC,
         base.item_id,
         replaces,
@@ -39,7 +39,7 @@ def draft_next(
         same_as=base if keeps_content and not has_new_text else None,
         base=base,
         expires=base.expires,
-        premises=(goes_on(state, base.id),),
+        preconditions=(goes_on(state, base.id),),
     )
 
 

@@ -8,31 +8,31 @@ from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.social.trust.audiences import find_audience, full_circle_name
 from pknd.social.trust.view import PeopleView
 
 
-def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
+def with_circle(parsed: ParsedContent, view: PeopleView, asked: str | None) -> ParsedContent:
     """Give a text the audience that its front matter names, as in `audience: family`."""
-    if captured.circle is None:
-        return captured
+    if parsed.circle is None:
+        return parsed
     try:
-        audience = find_audience(view, captured.circle, members=False)
+        audience = find_audience(view, parsed.circle, members=False)
     except DomainError:
-        return captured  # an unknown name leaves the text private
-    warnings = tuple(one for one in captured.warnings if not NoticeCode.UNKNOWN_AUDIENCE.marks(one))
+        return parsed  # an unknown name leaves the text private
+    warnings = tuple(one for one in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.marks(one))
     # A friend could choose a name that old notes use, and so receive them. Such a name counts only
     # once the user has joined the circle, or has requested the audience explicitly (`asked`).
-    if audience != asked and (doubt := _doubt(view, captured.circle, audience)) is not None:
+    if audience != asked and (doubt := _doubt(view, parsed.circle, audience)) is not None:
         reason, advice = doubt
         warning = f"{reason}; the text is kept private: {advice}"
-        return replace(captured, audience_reason=reason, warnings=(*warnings, warning))
+        return replace(parsed, audience_reason=reason, warnings=(*warnings, warning))
     return replace(
-        captured,
+        parsed,
         audience=audience,
         circle=None,
-        audience_reason=f"it says audience: {captured.circle}",
+        audience_reason=f"it says audience: {parsed.circle}",
         warnings=warnings,
     )
 

@@ -14,7 +14,7 @@ from pkn_protocol.file_formats import PDF
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.saved_pages import MOST_BYTES, SavedPage
+from pkn_protocol.records.saved_pages import MAX_PAGE_BYTES, SavedPage
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.text.analysis import analyse
@@ -80,7 +80,7 @@ class WebPageFetcher:
             problem = "; ".join(filter(None, (error.message, error.hint)))
             return WebPage(problem=problem, is_private=is_private or error.is_private)
         read, is_markdown = await asyncio.to_thread(self._read, answer)
-        text = clipped(read.text[:MOST_BYTES], MOST_BYTES).strip()
+        text = clipped(read.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
         title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
         lack = None if text else "the page has no readable text"
         return WebPage(title, text, lack, is_private or answer.is_private, is_markdown)
@@ -111,7 +111,7 @@ class WebPageFetcher:
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
     """Build a WebPage from the text of an RSS or Atom entry."""
     # Strip the URLs: in a paid feed they contain a secret.
-    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), MOST_BYTES).strip())
+    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), MAX_PAGE_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:

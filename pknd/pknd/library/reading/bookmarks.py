@@ -12,8 +12,8 @@ from pkn_protocol.control.bookmarks import Bookmark, BookmarkFilter, Bookmarks, 
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import address_of
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.capture.syntax.excerpts import markdown_excerpt
 from pknd.library.remarks.views import tags_of
 from pknd.library.versions.history import named
@@ -32,7 +32,7 @@ _BEYOND = 99
 """Trust distance that sorts last, for a person who is known only from a circle."""
 
 
-class _Kept(NamedTuple):
+class _BookmarkRow(NamedTuple):
     time: int
     row: int
     author: AuthorId
@@ -60,19 +60,19 @@ class BookmarkList:
         batch = groups[wanted.offset : wanted.offset + wanted.limit]
         return Bookmarks(tuple(self._bookmark(db, group, view, now) for group in batch), len(groups))
 
-    def _by_address(self, db: sqlite3.Connection, view: PeopleView, now: int) -> list[list[_Kept]]:
+    def _by_address(self, db: sqlite3.Connection, view: PeopleView, now: int) -> list[list[_BookmarkRow]]:
         people, known = view.neighbours, WordDict[bytes, tuple[str | None, int]]()
-        groups: dict[str, list[_Kept]] = defaultdict(list)
+        groups: dict[str, list[_BookmarkRow]] = defaultdict(list)
         for row, cid, author in _rows(db, Filter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
             if author in people:
                 address, time = known[cid] = self._known.get(cid) or _address_and_date(db, row)
                 if address is not None:
-                    groups[address].append(_Kept(time, row, author))
+                    groups[address].append(_BookmarkRow(time, row, author))
         self._known = known
         return list(groups.values())
 
     def _bookmark(
-        self, db: sqlite3.Connection, group: Sequence[_Kept], view: PeopleView, now: int
+        self, db: sqlite3.Connection, group: Sequence[_BookmarkRow], view: PeopleView, now: int
     ) -> Bookmark:
         newest = {one.author: one for one in sorted(group)}
         items, keepers = [], []

@@ -49,7 +49,7 @@ from pknd.storage.store.records.trees import Child, Entry, TreeReader, Used, in_
 _TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _KNOWN_MS = 60_000
 """Lifetime of cached folder listings. Items can expire without any change of the store."""
-_MOST_KNOWN = 256
+_MAX_CACHED_LISTINGS = 256
 
 
 @value_class
@@ -285,7 +285,7 @@ class Collections:
     def _known_levels(self) -> _Levels:
         """Return the cache of folder listings, after emptying it if it is stale. Every web page uses it."""
         stamp = self.stamp(), self._env.now() // _KNOWN_MS
-        if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
+        if stamp != self._known[0] or len(self._known[1]) > _MAX_CACHED_LISTINGS:
             self._known = stamp, WordDict()
         return self._known[1]
 

@@ -24,7 +24,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.audience_changes import new_item_of
-from pknd.storage.store.records.lookup import Held, notices_before
+from pknd.storage.store.records.lookup import StoredRecord, notices_before
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, writers_of
@@ -35,7 +35,7 @@ from pknd.storage.store.sources.web_pages import plain_text, saved_page
 def detail_of(
     db: sqlite3.Connection,
     files: BlockFiles,
-    held: Held,
+    held: StoredRecord,
     view: PeopleView,
     holders: Holders,
     connections: Connections,

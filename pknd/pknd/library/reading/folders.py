@@ -22,7 +22,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.paths import TOP, UNFIT, names_in
 from pkn_protocol.records.places import Placement
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.filing import AHEAD, obstacle, set_folders
 from pknd.library.editing.moves import no_folder
 from pknd.library.editing.placing import place_draft
@@ -49,7 +49,7 @@ NAME_CHARS = 100
 """A new folder's name must fit into a title, in any script."""
 _AT_ONCE = 100
 """Number of records stored in one transaction."""
-_MOST_NAMED = 100
+_MAX_LISTED_ITEMS = 100
 
 
 class TrashPlan(NamedTuple):
@@ -102,8 +102,10 @@ class Folders:
                 message = f"the folder “{one.label}” has this name already"
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
         kind = ItemKind.PAGE if circle else ItemKind.NOTE
-        front = Captured(kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME)
-        await self._publisher.publish([UnsignedVersion(front, tree).stating(path=path)])
+        front = ParsedContent(
+            kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME
+        )
+        await self._publisher.publish([UnsignedVersion(front, tree).with_fields(path=path)])
         # An earlier folder at this path may have left its title.
         await set_folders(self._env.store, self._publisher, {(tree, path): Placement(folder=path, title="")})
         return path
@@ -230,7 +232,7 @@ class Folders:
             folder.label,
             len(held) - files,
             files,
-            [(cid_text(item), state_of(db, item).wording.title) for item in held[:_MOST_NAMED]],
+            [(cid_text(item), state_of(db, item).wording.title) for item in held[:_MAX_LISTED_ITEMS]],
             first.trash.time,
             trasher(first, view),
         )

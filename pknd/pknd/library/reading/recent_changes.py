@@ -31,7 +31,7 @@ from pknd.storage.store.records.trees import outside_of
 
 ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
 IMPORTED = "imported"
-_MOST_RECORDS = 20
+_MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
 _FEW = 200
 """So many items are sorted sooner than they are found among all records by time."""
@@ -177,7 +177,12 @@ def _change(
 
 
 def _records(
-    db: sqlite3.Connection, item: Cid, latest: int, condition: str, value: int, limit: int = _MOST_RECORDS
+    db: sqlite3.Connection,
+    item: Cid,
+    latest: int,
+    condition: str,
+    value: int,
+    limit: int = _MAX_RECORDS_PER_ITEM,
 ) -> list[Record]:
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE item = ?"

@@ -11,13 +11,13 @@ from pkn_protocol.control.items import ItemDetail, Recording, Reference, TimedPa
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Record
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.library.links.joined_files import episode_of, is_recording, is_transcript, joined_files
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.feeds import transcript_addresses
 
@@ -29,7 +29,9 @@ class Playable(NamedTuple):
     duration_ms: int | None
 
 
-def with_recordings(db: sqlite3.Connection, files: BlockFiles, detail: ItemDetail, held: Held) -> ItemDetail:
+def with_recordings(
+    db: sqlite3.Connection, files: BlockFiles, detail: ItemDetail, held: StoredRecord
+) -> ItemDetail:
     """Add the recordings, transcripts and spoken words of an item's page."""
     joined = joined_files(db, held)
     transcripts = [one for one in joined if is_transcript(one)]

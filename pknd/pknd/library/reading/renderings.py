@@ -22,7 +22,7 @@ from pknd.storage.store.errors import DiskFull, StoreDamaged
 
 _SHARE = 40
 """The texts take at most this part of the database: about 150 pages of a wiki of 1,000."""
-_LEAST_BYTES, _MOST_BYTES = 256 * 1024, 16 * 1024 * 1024
+_MIN_CACHE_BYTES, _MAX_CACHE_BYTES = 256 * 1024, 16 * 1024 * 1024
 _ROW_BYTES = 250
 _RENEWAL_MS = 3 * 24 * 3_600_000
 """A use is noted only after this time, so that most views write nothing."""
@@ -112,7 +112,7 @@ def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collec
 
 def _room(db: sqlite3.Connection) -> int:
     [(size,)] = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-    return min(max(int(size) // _SHARE, _LEAST_BYTES), _MOST_BYTES)
+    return min(max(int(size) // _SHARE, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES)
 
 
 def _shrink(db: sqlite3.Connection, most: int) -> None:

@@ -35,8 +35,8 @@ from pknd.storage.store.settings import SHELF
 
 PINS, TEMPLATES = "/.pinned", "/.templates"
 """An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
-MOST_FAVOURITES, MOST_VIEWED = 100, 50
-_MOST_MARKED = {PINS: 24, TEMPLATES: 100}
+MAX_FAVOURITES, MAX_VIEWED_PAGES = 100, 50
+_MAX_MARKED_PAGES = {PINS: 24, TEMPLATES: 100}
 _SAVE_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_MS = 30 * 60_000
@@ -44,7 +44,7 @@ _VISIT_MS = 30 * 60_000
 
 
 @dataclass(slots=True)
-class _Kept:
+class _ShelfState:
     """The user's saved favourites, viewed pages and visit times. Holds no titles, which may be erased."""
 
     favourites: list[Cid] = field(default_factory=list)
@@ -62,7 +62,7 @@ class Shelf:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
-        self._kept: _Kept | None = None
+        self._kept: _ShelfState | None = None
         self._changed = Wakeup()
         self._starring = asyncio.Lock()
 
@@ -81,13 +81,13 @@ class Shelf:
     async def favourites(self) -> list[Shelved]:
         return await self.shown((await self._loaded()).favourites)
 
-    async def viewed(self, limit: int = MOST_VIEWED) -> list[Shelved]:
+    async def viewed(self, limit: int = MAX_VIEWED_PAGES) -> list[Shelved]:
         """List the pages that the user opened, the most recent first."""
         return (await self.shown((await self._loaded()).viewed))[:limit]
 
     async def note_view(self, item: str) -> None:
         kept, cid = await self._loaded(), parse_cid(item)
-        kept.viewed = list(dict.fromkeys((cid, *kept.viewed)))[:MOST_VIEWED]
+        kept.viewed = list(dict.fromkeys((cid, *kept.viewed)))[:MAX_VIEWED_PAGES]
         self._changed.set()
 
     async def visit(self, circle: str, *, is_seen: bool) -> int | None:
@@ -130,11 +130,11 @@ class Shelf:
 
         def work(db: sqlite3.Connection) -> list[Cid]:
             others = [one for one in kept.favourites if present_id(db, one) != item]
-            if wanted and len(others) >= MOST_FAVOURITES:
+            if wanted and len(others) >= MAX_FAVOURITES:
                 # Until now they were kept, since a page can come back from the trash.
                 others = [one for one in others if self._read(db, [one])]
-            if wanted and len(others) >= MOST_FAVOURITES:
-                message = f"you already have {MOST_FAVOURITES} favourites, the maximum"
+            if wanted and len(others) >= MAX_FAVOURITES:
+                message = f"you already have {MAX_FAVOURITES} favourites, the maximum"
                 raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
             return [*others, item] if wanted else others
 
@@ -178,8 +178,8 @@ class Shelf:
             if wanted and state.is_trashed:
                 raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
             others = [one for one in self._pinned(db, state.circle, among) if one.id != cid_text(state.item)]
-            if wanted and len(others) >= _MOST_MARKED[among]:
-                message = f"the team already has {_MOST_MARKED[among]} {mark}s, the maximum"
+            if wanted and len(others) >= _MAX_MARKED_PAGES[among]:
+                message = f"the team already has {_MAX_MARKED_PAGES[among]} {mark}s, the maximum"
                 raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
             return state.circle, cid_text(state.item)
 
@@ -199,7 +199,7 @@ class Shelf:
         # A page that has been with other readers has a new id, by which its old mark could not be removed.
         label, marked = audience_label(self._publisher.people, circle), set(map(cid_text, ids))
         found = [one for one in self._read(db, ids) if one.audience == label and one.id in marked]
-        return found[: _MOST_MARKED[among]]
+        return found[: _MAX_MARKED_PAGES[among]]
 
     async def shown(self, items: Iterable[Cid]) -> list[Shelved]:
         ids = tuple(items)
@@ -221,12 +221,12 @@ class Shelf:
                 found[item] = Shelved(cid_text(item), title, kind, label, path, excerpt)
         return list(found.values())
 
-    async def _loaded(self) -> _Kept:
+    async def _loaded(self) -> _ShelfState:
         if self._kept is None:
             stored = await self._env.store.read(SHELF.get)
-            self._kept = self._kept or _Kept(**(stored or {}))
+            self._kept = self._kept or _ShelfState(**(stored or {}))
         return self._kept
 
-    async def _save(self, kept: _Kept) -> None:
+    async def _save(self, kept: _ShelfState) -> None:
         data = asdict(kept)
         await self._env.store.write(lambda db: SHELF.put(db, data), quiet=True)

@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
 from pknd.storage.store.sources.feeds import feed_title
@@ -47,7 +47,7 @@ def online_holders(network: Network, me: DeviceId) -> Holders:
     return Holders(me.hex(), online)
 
 
-def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders) -> ItemSummary:
+def summary_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, holders: Holders) -> ItemSummary:
     """Summarise one version of an item for a list or a search result."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):

@@ -8,10 +8,10 @@ from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
-from pknd.storage.store.records.lookup import Held, backlinks
+from pknd.storage.store.records.lookup import StoredRecord, backlinks
 from pknd.storage.store.records.places import place_of
 
-_MOST_NOTES = 20
+_MAX_LINKING_NOTES = 20
 
 
 def folder_of(db: sqlite3.Connection, item: Cid) -> str:
@@ -19,12 +19,12 @@ def folder_of(db: sqlite3.Connection, item: Cid) -> str:
     return TOP if place is None else place.path or TOP
 
 
-def note_of(db: sqlite3.Connection, item: Cid) -> Held | None:
+def note_of(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """Find a note that embeds an attachment, preferring one by the same author."""
     place = place_of(db, item)
     if place is None or not place.is_attached:
         return None
-    notes = backlinks(db, item, most=_MOST_NOTES)
+    notes = backlinks(db, item, most=_MAX_LINKING_NOTES)
     return min(notes, key=lambda one: one.record.author != place.owner, default=None)
 
 

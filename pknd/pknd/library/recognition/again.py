@@ -19,7 +19,7 @@ from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
 from pknd.storage.store.records.recognised import has_content_of, stored_words
 from pknd.storage.store.records.versions import records_of
 
@@ -35,7 +35,7 @@ def _may_erase_words(drop: Drop) -> bool:
     return drop.ended != ENDED_MOVED and (drop.about is None or bool(drop.cleaned))
 
 
-def _versions_with_content(db: sqlite3.Connection, version: Record) -> list[Held]:
+def _versions_with_content(db: sqlite3.Connection, version: Record) -> list[StoredRecord]:
     return [held for held in records_of(db, version.item_id) if has_content_of(db, held.record.id, version)]
 
 
@@ -63,11 +63,11 @@ def has_erasure(db: sqlite3.Connection, version: Record, words: Recognised) -> b
     )
 
 
-def has_transcript(db: sqlite3.Connection, held: Held) -> bool:
+def has_transcript(db: sqlite3.Connection, held: StoredRecord) -> bool:
     return any(map(is_transcript, joined_files(db, held)))
 
 
-def refusal_of(db: sqlite3.Connection, held: Held, words: Recognised) -> str | None:
+def refusal_of(db: sqlite3.Connection, held: StoredRecord, words: Recognised) -> str | None:
     if has_erasure(db, held.record, words):
         return ERASED
     if not any(uncorrected(words, kind_of(held.record))):
@@ -82,7 +82,7 @@ class TeamErasures:
         self._db, self._view = db, view
 
     @cached_property
-    def _drops(self) -> list[Held]:
+    def _drops(self) -> list[StoredRecord]:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
         drops = map(held_of_row, self._db.execute(query, (DROP,)))
         return [held for held in drops if _may_erase_words(read_drop(held.record))]
@@ -118,7 +118,7 @@ class TeamErasures:
         return followed_team(self._view.circles.get(record.audience or "")) or record.audience
 
 
-def _later(drops: Iterable[Held], versions: Sequence[Held]) -> list[Held]:
+def _later(drops: Iterable[StoredRecord], versions: Sequence[StoredRecord]) -> list[StoredRecord]:
     # Either clock may be wrong, so the order of arrival counts too.
     return [
         drop
@@ -127,7 +127,7 @@ def _later(drops: Iterable[Held], versions: Sequence[Held]) -> list[Held]:
     ]
 
 
-def _digest(drops: Iterable[Held]) -> bytes:
+def _digest(drops: Iterable[StoredRecord]) -> bytes:
     ids = sorted(drop.record.id for drop in drops)
     return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
 

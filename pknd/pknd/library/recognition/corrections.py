@@ -15,7 +15,7 @@ from pkn_protocol.text.passages import UNSPACED
 from pknd.base.errors import DomainError
 from pknd.library.links.joined_files import is_transcript, joined_files
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft, word_drafts
-from pknd.library.publishing.premises import replanning, same_heads, same_remarks
+from pknd.library.publishing.preconditions import replanning, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_with_state
 from pknd.library.remarks.service import check_secret

@@ -23,7 +23,7 @@ from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.store import Store
 
 T = TypeVar("T")
-_LEAST_TEXTS, _LEAST_SHARE, _MOST_LANGUAGES = 3, 0.1, 3
+_MIN_LANGUAGE_TEXTS, _MIN_LANGUAGE_SHARE, _MAX_LANGUAGES = 3, 0.1, 3
 """Limits for a language of the user's texts. Each further one makes tesseract slower."""
 
 
@@ -81,11 +81,13 @@ class Engines:
     def _languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
         """List the setting `lang`, and the languages of many texts on this machine."""
         totals = language_totals(db)
-        min_length = _LEAST_SHARE * sum(length for _, _, length in totals)
+        min_length = _MIN_LANGUAGE_SHARE * sum(length for _, _, length in totals)
         common = [
-            lang for lang, texts, length in totals if lang and texts >= _LEAST_TEXTS and length >= min_length
+            lang
+            for lang, texts, length in totals
+            if lang and texts >= _MIN_LANGUAGE_TEXTS and length >= min_length
         ]
-        return tuple(dict.fromkeys((self._config().lang, *common)))[:_MOST_LANGUAGES]
+        return tuple(dict.fromkeys((self._config().lang, *common)))[:_MAX_LANGUAGES]
 
     async def _model(self) -> Path:
         config = self._config()

@@ -24,7 +24,9 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
         ):
             await store.pause.wait()
             try:
-                await publisher.commit([retraction_draft(audience, cid, along=partial(_forget, part=cid))])
+                await publisher.commit(
+                    [retraction_draft(audience, cid, in_transaction=partial(_forget, part=cid))]
+                )
             except DomainError as error:
                 # A section may wait for a removal. The next turn tries again.
                 log.event("recognition.not_retracted", LogLevel.INFO, part=cid_text(cid), error=error.code)

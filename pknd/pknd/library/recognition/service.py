@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from pknd.library.recognition.session import Session
 
 _SETTINGS = attrgetter("recognise", "speech_model", "scan_languages", "lang", "proxy")
-_MOST_NAMED = 10
+_MAX_LISTED_FILES = 10
 _CORRECTED = "the pages or minutes around corrections stay as they are in {titles}"
 _UNSURE = (
     "an admin has erased words or comments in a team, and {files} may be older than that: {titles}."
@@ -93,7 +93,7 @@ class Recognition:
             problems = queue.problems(db, scope)
             named = (
                 (held.record, problem)
-                for row, problem in problems[:_MOST_NAMED]
+                for row, problem in problems[:_MAX_LISTED_FILES]
                 if (held := get_row(db, row))
             )
             failed = tuple(
@@ -166,7 +166,7 @@ class Recognition:
         notes = {
             text: text.format(
                 files=count(len(named), "file"),
-                titles=short_list(named, _MOST_NAMED),
+                titles=short_list(named, _MAX_LISTED_FILES),
                 lack=pack and pack.problem,
             )
             for text, named in titles.items()

@@ -28,7 +28,7 @@ from pknd.formats.recognition.programs import UNKNOWN_FORMAT, FileFailed, Missin
 from pknd.formats.recognition.steps import Step
 from pknd.library.contents.parts import part_reader
 from pknd.library.contents.reader import ContentReader
-from pknd.library.publishing.premises import Overtaken, same_heads
+from pknd.library.publishing.preconditions import WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.again import (
     ERASED,
@@ -48,7 +48,7 @@ from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
 
@@ -111,7 +111,7 @@ class Session:
         finally:
             await self.engines.close()
 
-    async def _next(self) -> Held | None:
+    async def _next(self) -> StoredRecord | None:
         store, scope, now = self._store, self._scope(), self._env.monotonic()
         if self._enqueued_at != (changes := store.changes.count(*_CAUSES)):
             self._enqueued_at = changes
@@ -159,7 +159,7 @@ class Session:
         self._failures[what] += seconds < longest
         self._paused_until[what] = self._env.monotonic() + seconds
 
-    async def _take(self, held: Held) -> None:
+    async def _take(self, held: StoredRecord) -> None:
         kind = kind_of(held.record) or SCAN
         job, no_words = await self._store.read(partial(queue.job_of, held=held)), None
         needs_yes = False
@@ -167,7 +167,7 @@ class Session:
             problem, no_words = await self._recognise(held, job)
         except NoSound:
             problem, no_words = None, "it has no sound"
-        except Overtaken:
+        except WriteConflict:
             return
         except Missing as error:
             self.obstacles[kind] = Obstacle(str(error), error.command)
@@ -211,7 +211,9 @@ class Session:
         job = job._replace(problem=problem, no_words=no_words)
         await self._store.write(partial(queue.note_outcome, held=held, job=job, offer=needs_yes))
 
-    async def _recognise(self, held: Held, job: queue.Job) -> tuple[str | None, str | None]:
+    async def _recognise(
+        self, held: StoredRecord, job: queue.RecognitionJob
+    ) -> tuple[str | None, str | None]:
         """Recognise what is due of a file. Return why words are missing, or else why it has none."""
         version, item = held.record, body_of(held.record)
 
@@ -233,7 +235,7 @@ class Session:
 
         state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:
-            raise Overtaken
+            raise WriteConflict
         if is_transcribed or (payload := item.payload) is None:
             return None, None
         if words.is_complete and not job.asked:
@@ -259,8 +261,10 @@ class Session:
                     yield step
 
         if job.asked and words.parts:
-            reading, premises = max(words.reading + 1, self._env.now()), (same_heads(state), is_allowed)
-            await replace_words(self._publisher, version, words, reading, steps_of, secrets.append, *premises)
+            reading, preconditions = max(words.reading + 1, self._env.now()), (same_heads(state), is_allowed)
+            await replace_words(
+                self._publisher, version, words, reading, steps_of, secrets.append, *preconditions
+            )
         else:
             async with aclosing(steps_of(words.end, None)) as steps:
                 await write_steps(

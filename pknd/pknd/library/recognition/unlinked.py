@@ -15,7 +15,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.file_uses import is_unlinked, put_use, stale_files
 from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.lookup import Held, backlinks
+from pknd.storage.store.records.lookup import StoredRecord, backlinks
 from pknd.storage.store.records.recognised import reindex_file
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import select_in
@@ -38,7 +38,7 @@ async def follow_links(store: Store) -> None:
 def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
     merged_links = cache(partial(_merged_links, db, blocks))
 
-    def is_shown_by(version: Held, file: Cid) -> bool:
+    def is_shown_by(version: StoredRecord, file: Cid) -> bool:
         links = merged_links(version.record.item_id).get(version.record.id)
         return version.record.item_id != file and (links is None or file in links)
 
@@ -53,7 +53,7 @@ def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
         put_use(db, file, keys, unlinked=unlinked)
 
 
-def _linking(db: sqlite3.Connection, file: Cid) -> Iterator[Held]:
+def _linking(db: sqlite3.Connection, file: Cid) -> Iterator[StoredRecord]:
     yield from backlinks(db, file, most=_MAX_PAGES)
     yield from linking_by_name(db, file, most=_MAX_PAGES)
 

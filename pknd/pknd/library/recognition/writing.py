@@ -9,13 +9,21 @@ from dataclasses import replace
 
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import SPEECH, Paragraph, Part, Recognised, fitting, kind_of, one_line
+from pkn_protocol.records.recognised import (
+    SPEECH,
+    Paragraph,
+    Recognised,
+    RecognisedPart,
+    fitting,
+    kind_of,
+    one_line,
+)
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
 from pknd.library.publishing.gate import word_drafts
-from pknd.library.publishing.premises import Overtaken, Premise, same_heads
+from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.again import has_lost_words, uncorrected
 from pknd.storage.store.records.recognised import has_room, stored_words
@@ -28,21 +36,22 @@ async def write_steps(
     start: int,
     steps: AsyncIterator[Step],
     left_out: Callable[[str], None],
-    *premises: Premise,
+    *preconditions: Precondition,
 ) -> None:
     """Write each part when it is full, so that the work goes on from there after a restart.
 
-    `left_out` is told of each secret. Raises Overtaken if the file changes, or another machine is quicker.
+    `left_out` is told of each secret. Raises WriteConflict if the file changes, or another machine is
+    quicker.
     """
 
     def is_next(db: sqlite3.Connection) -> None:
         if stored_words(db, version).end > waiting.start or has_lost_words(db, version):
-            raise Overtaken
+            raise WriteConflict
 
-    async def write(*parts: Part) -> None:
-        await publisher.commit(word_drafts(version, parts), same_heads(state), is_next, *premises)
+    async def write(*parts: RecognisedPart) -> None:
+        await publisher.commit(word_drafts(version, parts), same_heads(state), is_next, *preconditions)
 
-    waiting, gaps = Part(start, start + 1, ()), list[int]()
+    waiting, gaps = RecognisedPart(start, start + 1, ()), list[int]()
     try:
         async for step in steps:
             *full, rest = _divided(_extended(waiting, step, gaps, left_out), gaps, version)
@@ -69,15 +78,15 @@ async def replace_words(
     reading: int,
     steps_of: Callable[[int, int | None], AsyncGenerator[Step, None]],
     left_out: Callable[[str], None],
-    *premises: Premise,
+    *preconditions: Precondition,
 ) -> None:
     """Write a further reading in one commit, so that a restart leaves the earlier one whole.
 
     Raises FileFailed after it has written the words before the failure.
     """
-    parts, before, failure = list[Part](), Part(0, old.end, tuple(old.paragraphs)), None
+    parts, before, failure = list[RecognisedPart](), RecognisedPart(0, old.end, tuple(old.paragraphs)), None
     for start, stop in uncorrected(old, kind_of(version)):
-        part, gaps = Part(start, start, (), reading=reading), list[int]()
+        part, gaps = RecognisedPart(start, start, (), reading=reading), list[int]()
         try:
             async with aclosing(steps_of(start, stop)) as steps:
                 async for step in steps:
@@ -104,30 +113,34 @@ async def replace_words(
 
     def is_unchanged(db: sqlite3.Connection) -> None:
         if stored_words(db, version) != old:
-            raise Overtaken
+            raise WriteConflict
         if not has_room(db, version.item_id, len(parts)):
             raise FileFailed("it has too many words for a further reading")
 
     if parts:
-        await publisher.commit(word_drafts(version, parts), is_unchanged, *premises)
+        await publisher.commit(word_drafts(version, parts), is_unchanged, *preconditions)
     if failure:
         raise failure
 
 
-def _extended(part: Part, step: Step, gaps: list[int], left_out: Callable[[str], None]) -> Part:
+def _extended(
+    part: RecognisedPart, step: Step, gaps: list[int], left_out: Callable[[str], None]
+) -> RecognisedPart:
     """Add a step to a part, and its last position to `gaps` if it has a problem."""
-    found = (Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_harmless(text, left_out))
+    found = (
+        Paragraph(at, one_line(text)) for at, text in step.paragraphs if _is_free_of_secrets(text, left_out)
+    )
     gaps.extend([step.end - 1] if step.problem else [])
     return replace(part, end=step.end, paragraphs=(*part.paragraphs, *found))
 
 
-def _divided(whole: Part, gaps: list[int], version: Record) -> list[Part]:
+def _divided(whole: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
     """Mark only the parts with a gap, since a corrected part keeps its mark through all further readings."""
     parts = fitting(whole, kind_of(version))
     return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 
-def _is_harmless(text: str, left_out: Callable[[str], None]) -> bool:
+def _is_free_of_secrets(text: str, left_out: Callable[[str], None]) -> bool:
     """Check a private file's words too, since they follow it to other readers."""
     data = text.encode()
     if (found := secret_content("text.md", data, lambda: data)) is not None:

@@ -11,7 +11,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.crossing import addressee_of
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.questions.state import progress_of
-from pkn_protocol.questions.thread import Contribution, thread_of
+from pkn_protocol.questions.thread import ThreadEntry, thread_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
@@ -21,7 +21,7 @@ from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import readers_in_words
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import comment_with, has_ended, kept_copies, read_side
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 
@@ -30,7 +30,7 @@ KEEPING_READERS = ("circle", "trusted")
 
 
 def answer_note(
-    db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution
+    db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry
 ) -> AnswerNote | None:
     """Describe the note of an answer as the user can have it."""
     note = answer.note
@@ -62,7 +62,7 @@ def answer_note(
     return AnswerNote(PRIVATE, notice=notice, for_readers=post.comment.for_readers)
 
 
-def keeping_problem(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution) -> str:
+def keeping_problem(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
     """Say why the user cannot keep an answer's note for the question's readers. Empty if they can."""
     audience = side.audience or ""
     if side.owner != view.me or side.referral is not None:
@@ -182,7 +182,7 @@ def warn_of_kept_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -
             return
 
 
-def _fate(side: Side, answer: Contribution, dropped: Collection[Record]) -> str:
+def _fate(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
     """Say whether a note goes with some records. A referral ends with the version that it quotes."""
     if answer.post.name in map(name_of, (record for record in dropped if not record.is_item)):
         return "is deleted too"
@@ -196,7 +196,7 @@ def _fate(side: Side, answer: Contribution, dropped: Collection[Record]) -> str:
     return "may be deleted too"
 
 
-def _kept_fate(view: PeopleView, side: Side, kept: Held, fate: str) -> str:
+def _kept_fate(view: PeopleView, side: Side, kept: StoredRecord, fate: str) -> str:
     audience = kept.record.audience or ""
     note = f"the note {body_of(kept.record).title!r} that was kept for {readers_in_words(view, audience)}"
     if side.owner == view.me and not may_write(view, audience):
@@ -204,7 +204,7 @@ def _kept_fate(view: PeopleView, side: Side, kept: Held, fate: str) -> str:
     return f"{note} {fate}"
 
 
-def _described(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Contribution) -> str:
+def _described(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
     held = _enclosure(db, answer.post)
     note = f"the note {body_of(held.record).title!r}" if held else "a note"
     writer = answer.speaker or _name(view, answer.post.author)
@@ -212,7 +212,7 @@ def _described(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Con
     return f"{note} from {writer}" if recipient == "you" else f"{note} that {writer} sent {recipient}"
 
 
-def _enclosure(db: sqlite3.Connection, post: Post) -> Held | None:
+def _enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
     held = current_version(db, post.comment.encloses) if post.comment.encloses else None
     is_sent = (
         held is not None and held.record.author == post.author and only_member(held.record.audience or "")

@@ -17,11 +17,11 @@ from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.suggestions import decisions_on, mark_of
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.overview import CommentList
 from pknd.storage.store.records.remarks import name_of
 
-_MOST_ADDED = 2 * PAGE_LENGTH
+_MAX_EXTRA_COMMENTS = 2 * PAGE_LENGTH
 """Limit on the comments added from other pages to complete threads. Parents and replies count separately."""
 
 
@@ -32,12 +32,14 @@ class CommentPage:
     `accepted` has the suggested edits that were accepted, also from all pages.
     """
 
-    comments: tuple[Held, ...]
+    comments: tuple[StoredRecord, ...]
     count: int
     accepted: tuple[Record, ...]
 
 
-def comment_page(db: sqlite3.Connection, held: Held, view: PeopleView, page: int, *, now: int) -> CommentPage:
+def comment_page(
+    db: sqlite3.Connection, held: StoredRecord, view: PeopleView, page: int, *, now: int
+) -> CommentPage:
     """Read one page of comments. Page 1 has the newest comments, and page 0 has all of them."""
     item = held.record.item_id
     listed = CommentList(db, item, now=now)
@@ -73,27 +75,27 @@ def page_with(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> i
     return next((listed.position(one) // PAGE_LENGTH + 1 for one in listed.named(comment)), 1)
 
 
-def _subjects(comments: Iterable[Held]) -> set[Cid]:
+def _subjects(comments: Iterable[StoredRecord]) -> set[Cid]:
     """Collect the ids of the versions and comments that the given comments respond to."""
     return {one.record.body.about for one in comments if isinstance(one.record.body, Comment)}
 
 
-def _answered(listed: CommentList, comments: list[Held]) -> list[Held]:
-    added, asked = list[Held](), set[Cid]()
-    while comments and len(added) < _MOST_ADDED:
+def _answered(listed: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
+    added, asked = list[StoredRecord](), set[Cid]()
+    while comments and len(added) < _MAX_EXTRA_COMMENTS:
         asked.update(name_of(one.record) for one in comments)
         wanted = _subjects(comments) - asked
         asked |= wanted
         comments = [one for cid in sorted(wanted) for one in listed.named(cid)]
         added += comments
-    return added[:_MOST_ADDED]
+    return added[:_MAX_EXTRA_COMMENTS]
 
 
-def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
-    names, added = {name_of(one.record) for one in comments}, list[Held]()
+def _replies(listed: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
+    names, added = {name_of(one.record) for one in comments}, list[StoredRecord]()
     waiting = deque(name_of(one.record) for one in comments)
-    while waiting and len(added) < _MOST_ADDED:
-        for one in listed.replies(waiting.popleft(), _MOST_ADDED - len(added)):
+    while waiting and len(added) < _MAX_EXTRA_COMMENTS:
+        for one in listed.replies(waiting.popleft(), _MAX_EXTRA_COMMENTS - len(added)):
             if (name := name_of(one.record)) not in names:
                 names.add(name)
                 waiting.append(name)
@@ -103,8 +105,8 @@ def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
 
 def _open_threads(
     db: sqlite3.Connection, listed: CommentList, view: PeopleView, known: set[int]
-) -> list[Held]:
+) -> list[StoredRecord]:
     """Select unresolved comments that quote a passage, to show beside the text. Skip the row ids `known`."""
-    older = (one for one in listed.with_quotes(_MOST_ADDED + PAGE_LENGTH) if one.rowid not in known)
+    older = (one for one in listed.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH) if one.rowid not in known)
     still_open = (one for one in older if not is_resolved(thread_marks(db, one.record, view)))
     return list(islice(still_open, PAGE_LENGTH))

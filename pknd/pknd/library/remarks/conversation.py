@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.referrals import Conversation, PassedOn
-from pkn_protocol.questions.crossing import Obstacle
+from pkn_protocol.questions.crossing import ForwardingObstacle
 from pkn_protocol.questions.facts import Post, Side
-from pkn_protocol.questions.state import State, choice_of, progress_of, solution_of, state_of
-from pkn_protocol.questions.thread import Contribution, spoken_words, surplus_copies, thread_of
+from pkn_protocol.questions.state import QuestionStatus, choice_of, progress_of, solution_of, state_of
+from pkn_protocol.questions.thread import ThreadEntry, spoken_words, surplus_copies, thread_of
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED
@@ -81,14 +81,14 @@ def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.R
         who = "you" if side.owner == view.me else view.name(side.owner)[0]
         return (f'your edit ends the mark "solved", which was for the earlier words; {who} can set it again',)
     is_sent = isinstance(answer.body, model.Comment) and answer.body.onward
-    if side.referral and is_sent and state_of(side, view) is State.SOLVED:
+    if side.referral and is_sent and state_of(side, view) is QuestionStatus.SOLVED:
         asker = side.referral.asker
         return (f"if this answer solved the question, the edit ends that mark; {asker} can mark it again",)
     return ()
 
 
 def _described(
-    db: sqlite3.Connection, view: PeopleView, side: Side, contribution: Contribution, comment: Comment
+    db: sqlite3.Connection, view: PeopleView, side: Side, contribution: ThreadEntry, comment: Comment
 ) -> Comment:
     post = contribution.post
     is_sent = post.comment.onward and post.author == view.me
@@ -142,7 +142,7 @@ def _aside(view: PeopleView, side: Side, post: Post) -> str:
 
 
 def _stops(other: OtherSide, post: Post) -> bool:
-    return not post.comment.onward or other.crossing.obstacle is Obstacle.LIMIT
+    return not post.comment.onward or other.crossing.obstacle is ForwardingObstacle.LIMIT
 
 
 def _credit(view: PeopleView, answer: Post) -> str:

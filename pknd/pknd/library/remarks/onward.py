@@ -5,12 +5,12 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.referrals import Passing
-from pkn_protocol.questions.crossing import Crossing, Obstacle, addressee_of, crossing_of
+from pkn_protocol.questions.crossing import Crossing, ForwardingObstacle, addressee_of, crossing_of
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.referrals import MOST_ANSWERS
+from pkn_protocol.records.referrals import MAX_ANSWERS
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import read_side
@@ -18,11 +18,11 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.remarks import name_of
 
 _PROBLEMS = {
-    Obstacle.OLD_CARRIER: "{carrier}'s pkn passes no replies on",
-    Obstacle.NOT_ASKER: "only the asker's replies are passed on",
-    Obstacle.ENDED: "{carrier} no longer passes this conversation on",
-    Obstacle.CARRIER_LEFT: "you and {carrier} are no longer both in this team",
-    Obstacle.LIMIT: f"{{carrier}} passes on only your first {MOST_ANSWERS} comments",
+    ForwardingObstacle.OLD_CARRIER: "{carrier}'s pkn passes no replies on",
+    ForwardingObstacle.NOT_ASKER: "only the asker's replies are passed on",
+    ForwardingObstacle.ENDED: "{carrier} no longer passes this conversation on",
+    ForwardingObstacle.CARRIER_LEFT: "you and {carrier} are no longer both in this team",
+    ForwardingObstacle.LIMIT: f"{{carrier}} passes on only your first {MAX_ANSWERS} comments",
 }
 
 
@@ -92,7 +92,7 @@ def onward_notices(
     if other.go_between == view.me:
         return (f"{other.name} does not get it",)
     friend = view.name(other.go_between)[0]
-    if not comment.onward and other.crossing.obstacle is not Obstacle.CARRIER_LEFT:
+    if not comment.onward and other.crossing.obstacle is not ForwardingObstacle.CARRIER_LEFT:
         return (f"{friend} gets it, and {other.name} does not",)
     if other.problem:
         return (f"{other.name} does not get it: {other.problem}",)

@@ -20,7 +20,7 @@ from pknd.formats.html.passages import words_of
 from pknd.formats.html.renderer import Renderer
 
 _MEMO_CHARS = 4_000_000
-_MOST_TYPED_CHARS = 20_000
+_MAX_SELECTION_CHARS = 20_000
 """Length limit on the selected text and on its context in a request. The stored quote is much shorter."""
 _NAMED_CHARS = 60
 _IDLE_SECONDS = 60.0
@@ -48,12 +48,12 @@ class Quotes:
         Raises:
             DomainError: the passage is not in the text, or occurs several times and none is chosen.
         """
-        typed = (request.quote or "")[:_MOST_TYPED_CHARS]
+        typed = (request.quote or "")[:_MAX_SELECTION_CHARS]
         if not typed.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
         if (text := await self._passages(await self._describe(versions))) is None:
             raise DomainError(ErrorCode.CONFLICT, "it has no text on this computer", "leave the quote out")
-        before, after = request.before[-_MOST_TYPED_CHARS:], request.after[:_MOST_TYPED_CHARS]
+        before, after = request.before[-_MAX_SELECTION_CHARS:], request.after[:_MAX_SELECTION_CHARS]
 
         def work() -> model.Quote:
             found = text.occurrences(typed, before, after) or text.occurrences(plain_prose(typed))

@@ -79,7 +79,7 @@ class RemarkRelay:
     def _pass_on(self, db: sqlite3.Connection, gate: Gate, due: Due) -> None:
         extra = carried(due.record, vouching_for(db, due.record))
         # It is planned inside its transaction.
-        draft = UnsignedRecord(KIND, due.audience, due.item, (), extra, due.record.expires, premises=())
+        draft = UnsignedRecord(KIND, due.audience, due.item, (), extra, due.record.expires, preconditions=())
         record = sign_draft(self._env, draft)
         if opened(record.block) is None:
             # Readers would keep it without effect, and the next look would write it again.

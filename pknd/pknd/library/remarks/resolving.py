@@ -16,7 +16,7 @@ from pknd.storage.store.records.overview import marked_replies
 from pknd.storage.store.records.remarks import edited_comment, name_of
 from pknd.storage.store.records.states import state_of
 
-_MOST_DEPTH = 1000
+_MAX_THREAD_DEPTH = 1000
 
 
 def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> list[Record]:
@@ -39,7 +39,7 @@ def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> lis
 def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
     """Find the first comment of a comment's thread. Raises DomainError for a suggestion or a non-comment."""
     first = None
-    for _ in range(_MOST_DEPTH):
+    for _ in range(_MAX_THREAD_DEPTH):
         held = get(db, comment) or edited_comment(db, comment, comment)
         if held is None or not isinstance(body := held.record.body, Comment):
             break

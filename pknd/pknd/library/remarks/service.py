@@ -42,8 +42,8 @@ from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
-from pknd.library.publishing.premises import Overtaken, goes_on
-from pknd.library.publishing.publisher import Made, Publisher
+from pknd.library.publishing.preconditions import WriteConflict, goes_on
+from pknd.library.publishing.publisher import Publisher, SignedDraft
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
 from pknd.library.remarks.answer_notes import warn_of_comment_on_note
@@ -61,7 +61,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import copy_of
@@ -76,7 +76,7 @@ _REPEAT_MS = 60_000
 class Enclosed:
     """A signed note for one person and then its pictures, which are stored with their comment."""
 
-    versions: Sequence[Made]
+    versions: Sequence[SignedDraft]
     introduces: bool = False
     for_readers: bool = False
 
@@ -108,7 +108,7 @@ class Remarks:
         request: CommentRequest,
         enclosed: Enclosed | None = None,
         *,
-        beside: Sequence[Made] = (),
+        beside: Sequence[SignedDraft] = (),
     ) -> Remark:
         """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread.
 
@@ -162,7 +162,7 @@ class Remarks:
 
     def subject(
         self, db: sqlite3.Connection, ref: str, request: CommentRequest
-    ) -> tuple[ItemState, Held, Cid]:
+    ) -> tuple[ItemState, StoredRecord, Cid]:
         """Find the item that a comment is on, and the id of the version or comment that it is about."""
         held = find_record(db, ref)
         reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
@@ -191,7 +191,7 @@ class Remarks:
             )
         return state, held, name_of(reply_to.record)
 
-    async def _resolve(self, state: ItemState, held: Held, body: Comment) -> Remark:
+    async def _resolve(self, state: ItemState, held: StoredRecord, body: Comment) -> Remark:
         """Post the reply that resolves a thread, or reopens it."""
         view = self._people.view
         first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
@@ -205,16 +205,16 @@ class Remarks:
     async def _mark(
         self,
         state: ItemState,
-        held: Held,
+        held: StoredRecord,
         body: Comment,
         mark: str,
         named: Sequence[str],
-        beside: Sequence[Made],
+        beside: Sequence[SignedDraft],
     ) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
         view, now = self._people.view, self._env.now()
 
-        def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
+        def work(db: sqlite3.Connection) -> tuple[Comment, StoredRecord | None]:
             base = base_of_mark(db, held, body.about, mark, named, view.me)
             last = next(iter(verdicts_on(db, held, view, base)), None)
             recent = (
@@ -228,7 +228,7 @@ class Remarks:
             return self.told(recent.record, held, unchanged=True)
         return await self._write(state, held, "comment", marked, beside=beside)
 
-    async def edit(self, state: ItemState, held: Held, request: EditRequest) -> Published:
+    async def edit(self, state: ItemState, held: StoredRecord, request: EditRequest) -> Published:
         """Change the text of one of the user's comments."""
         record, body = held.record, held.record.body
         if record.author != self._env.keys.author:
@@ -353,7 +353,7 @@ class Remarks:
             return self.told(current, held, unchanged=True)
         return await self._write(state, held, "share", body, earlier=current, audience=audience)
 
-    async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
+    async def _share_entry(self, held: StoredRecord, item: Item, audience: str, note: str) -> Remark:
         """Share an RSS or Atom entry by publishing a bookmark of its URL. The text is not copied."""
         store = self._env.store
         if reason := "it has no web address" if item.url is None else private_reason(item.url):
@@ -372,12 +372,14 @@ class Remarks:
         await self._publisher.commit([made := ready[1]])
         return self.told(made.record, held)
 
-    def _check_readers(self, db: sqlite3.Connection, ref: str, held: Held, shown: Sequence[str]) -> None:
+    def _check_readers(
+        self, db: sqlite3.Connection, ref: str, held: StoredRecord, shown: Sequence[str]
+    ) -> None:
         check_readers(db, self._people.view, held.record.item_id, shown, typed=ref, now=self._env.now())
 
     def _item_and_own(
         self, db: sqlite3.Connection, ref: str, kind: str
-    ) -> tuple[ItemState, Held, list[Held]]:
+    ) -> tuple[ItemState, StoredRecord, list[StoredRecord]]:
         held, state = find_with_state(db, ref)
         if not isinstance(held.record.body, Item):
             raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {held.record.kind}", "name a page or file")
@@ -386,13 +388,13 @@ class Remarks:
     async def _write(
         self,
         state: ItemState,
-        held: Held,
+        held: StoredRecord,
         kind: str,
         body: Body,
         *,
         earlier: Record | None = None,
         audience: str | None = None,
-        beside: Sequence[Made] = (),
+        beside: Sequence[SignedDraft] = (),
     ) -> Remark:
         readers = audience
         if readers is None:
@@ -438,13 +440,13 @@ class Remarks:
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
-        premises = [goes_on(state, held.record.id)]
+        preconditions = [goes_on(state, held.record.id)]
         draft = UnsignedRecord(
-            kind, readers, state.item, replaces, body=body, hidden=hidden, premises=premises
+            kind, readers, state.item, replaces, body=body, hidden=hidden, preconditions=preconditions
         )
         try:
             [(record, _)] = await self._publisher.commit([*beside, draft])
-        except Overtaken:
+        except WriteConflict:
             if kind != "share":
                 await self._env.store.read(
                     lambda db: self._check_readers(db, "", held, ())
@@ -465,7 +467,7 @@ class Remarks:
             warnings = notes + warnings
         return replace(told, warnings=(*told.warnings, *warnings))
 
-    async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
+    async def _take_back(self, held: StoredRecord, own: Sequence[StoredRecord], nothing: str) -> Remark:
         """Retract the user's remarks `own` on an item. If there are none, fail with the message `nothing`."""
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
@@ -476,7 +478,7 @@ class Remarks:
         await self._env.store.erase_traces()
         return self.told(record, held)
 
-    def told(self, record: Record, about: Held, *, unchanged: bool = False) -> Remark:
+    def told(self, record: Record, about: StoredRecord, *, unchanged: bool = False) -> Remark:
         audience = record.audience or PUBLIC
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
         view, author = self._people.view, only_member(audience)
@@ -500,7 +502,7 @@ class Remarks:
         )
 
 
-def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
+def audience_of_remark(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> str:
     """Choose the recipients of a comment or rating, so that it reaches all readers of the item."""
     state = state_of(db, held.record.item_id)
     if state.begun_by is None:
@@ -522,7 +524,7 @@ def _with_mark(text: str, mark: str) -> str:
     return f"{words} {text.removeprefix(words).strip()}"
 
 
-def _versions_read(db: sqlite3.Connection, held: Held, named: Sequence[str]) -> list[str]:
+def _versions_read(db: sqlite3.Connection, held: StoredRecord, named: Sequence[str]) -> list[str]:
     """Return the ids of the versions that the user was reading when quoting a passage.
 
     These are the ids `named` in the request, if all are stored versions of the item, else the id of `held`.
@@ -532,11 +534,11 @@ def _versions_read(db: sqlite3.Connection, held: Held, named: Sequence[str]) -> 
     return [cid_text(one.record.id) for one in (own if own and len(own) == len(named) else [held])]
 
 
-def _current(own: Sequence[Held]) -> Record | None:
+def _current(own: Sequence[StoredRecord]) -> Record | None:
     return own[0].record if own and own[0].shown else None
 
 
-def _called(held: Held) -> str:
+def _called(held: StoredRecord) -> str:
     title = held.record.body.title if isinstance(held.record.body, Item) else ""
     return repr(title if len(title) <= _TITLE_CHARS else title[:_TITLE_CHARS] + "…")
 

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.sign_offs.marks import SignOff, age
-from pkn_protocol.sign_offs.proof import MOST_CONTENT_BYTES, proof_lines, sealed_proof
+from pkn_protocol.sign_offs.proof import MAX_CONTENT_BYTES, proof_lines, sealed_proof
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -37,8 +37,8 @@ def file_name(title: str, ending: str) -> str:
 
 def check_size(versions: Iterable[Record]) -> None:
     total = sum(payload.size for one in versions if (payload := body_of(one).payload))
-    if total > MOST_CONTENT_BYTES:
-        message = f"the content has {size(total)}, and a file of signatures holds {size(MOST_CONTENT_BYTES)}"
+    if total > MAX_CONTENT_BYTES:
+        message = f"the content has {size(total)}, and a file of signatures holds {size(MAX_CONTENT_BYTES)}"
         raise DomainError(ErrorCode.TOO_LARGE, message, "export the table")
 
 

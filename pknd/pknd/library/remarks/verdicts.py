@@ -23,7 +23,7 @@ from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     Filter,
-    Held,
+    StoredRecord,
     filter_clauses,
     get,
     held_of_row,
@@ -40,7 +40,7 @@ _MARKED = f"{MARKED} AND shown AND +mark NOT IN ('resolved', 'reopened')"
 
 
 def verdicts_on(
-    db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
+    db: sqlite3.Connection, held: StoredRecord, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
     """List who has marked an item as still true, out of date or solved, newest first."""
     item = held.record.item_id
@@ -100,7 +100,7 @@ def origins_of(db: sqlite3.Connection, versions: Collection[Cid]) -> set[Cid]:
     return found
 
 
-def _time(db: sqlite3.Connection, comment: Held) -> int:
+def _time(db: sqlite3.Connection, comment: StoredRecord) -> int:
     """Return the time of a comment's first version."""
     first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
     return min(first.record.time, first.received)
@@ -125,13 +125,13 @@ def _solved(db: sqlite3.Connection, question: Cid, view: PeopleView) -> tuple[Ve
     return (verdict,)
 
 
-def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
+def _read_as_one(db: sqlite3.Connection, held: StoredRecord) -> list[Cid]:
     state = state_of(db, held.record.item_id)
     return list(state.wording.merged) if state.is_current(held.record.id) else [held.record.id]
 
 
 def base_of_mark(
-    db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
+    db: sqlite3.Connection, held: StoredRecord, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
     """Return the ids of the records that a new verdict applies to. Raises DomainError if it is not allowed.
 
@@ -161,14 +161,14 @@ def _is_version(db: sqlite3.Connection, item: Cid, text: str) -> bool:
 
 def unconfirmed(
     db: sqlite3.Connection, wanted: Filter, *, view: PeopleView, limit: int, before: tuple[int, int] | None
-) -> list[Held]:
+) -> list[StoredRecord]:
     """List the texts that are marked out of date, or were neither edited nor confirmed for a year."""
     clause, values = filter_clauses(wanted)
     since = wanted.now - YEAR_MS
     if before is not None:
         clause, values = f"{clause} AND (record.time, record.rowid) < (?, ?)", [*values, *before]
 
-    def is_due(held: Held) -> bool:
+    def is_due(held: StoredRecord) -> bool:
         newest = next(iter(verdicts_on(db, held, view)), None)
         if newest is None:
             written = held_versions(db, origins_of(db, _read_as_one(db, held))) or [held]

@@ -36,7 +36,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
@@ -44,7 +44,7 @@ from pknd.storage.store.records.supplied import copy_of
 
 def comments_of(
     db: sqlite3.Connection,
-    comments: Sequence[Held],
+    comments: Sequence[StoredRecord],
     view: PeopleView,
     *,
     versions: Container[Cid],
@@ -104,7 +104,7 @@ def comments_of(
 
 
 def with_marks(
-    db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
+    db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[StoredRecord], view: PeopleView
 ) -> ItemDetail:
     """Return an item's `detail` with its `@Name` mentions, its verdicts and its conversation added.
 
@@ -139,7 +139,7 @@ def ratings_of(said: Remarks, view: PeopleView) -> Ratings:
     return Ratings(total / count if count else None, count, tuple(by))
 
 
-def tags_of(taggings: Sequence[Held], view: PeopleView) -> tuple[TagBy, ...]:
+def tags_of(taggings: Sequence[StoredRecord], view: PeopleView) -> tuple[TagBy, ...]:
     return tuple(
         TagBy(tag, *named(view, held.record.author), held.record.author == view.me)
         for held in taggings
@@ -148,7 +148,7 @@ def tags_of(taggings: Sequence[Held], view: PeopleView) -> tuple[TagBy, ...]:
     )
 
 
-def shares_of(shares: Sequence[Held], view: PeopleView) -> tuple[ShareBy, ...]:
+def shares_of(shares: Sequence[StoredRecord], view: PeopleView) -> tuple[ShareBy, ...]:
     return tuple(
         ShareBy(
             cid_text(name_of(held.record)),

@@ -29,7 +29,7 @@ from pknd.library.remarks.signature_files import check_size, file_name, signatur
 from pknd.library.sign_offs.ledger import Ledger
 from pknd.library.versions.item_text import held_versions, wording_for
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _COLUMNS = (
     *("Name", "State", "Signed (UTC, as the signer claims)", "Reached this machine (UTC)", "Version"),
@@ -98,7 +98,7 @@ def _utc(time_ms: int) -> str:
     return f"{datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms):%Y-%m-%d %H:%M:%S}"
 
 
-def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
+def signed_versions(ledger: Ledger, named: set[str]) -> list[StoredRecord]:
     """Choose which signed text of an item to export, and return the versions that it is merged from.
 
     These must include the version ids in `named`. If `named` is empty, choose the latest signed text.
@@ -121,7 +121,7 @@ def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
     return held
 
 
-def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported:
+def proof_of(env: Environment, ledger: Ledger, versions: list[StoredRecord]) -> Exported:
     """Build the verifiable file of sign-offs on `versions`. Their contents must be on this machine."""
     base = {one.record.id for one in versions}
     every = ledger.marks(READ) + ledger.approvals

@@ -28,7 +28,7 @@ from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.sign_offs.marks import Request, SignOff, age, requests_among, sign_off_of
+from pkn_protocol.sign_offs.marks import SignOff, SignOffRequest, age, requests_among, sign_off_of
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
 from pknd.library.remarks.signature_files import public_name
@@ -37,7 +37,7 @@ from pknd.library.versions.item_text import held_versions, text_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.sign_offs import asked_items, marked
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
@@ -62,7 +62,7 @@ class Ledger:
         self.present = state.wording.merged or state.heads[:1]
         self.is_open = self.circle is not None and bool(state.heads) and not state.is_trashed
         self._shown = shown or self.present
-        self._held: dict[Cid, Held] = {}
+        self._held: dict[Cid, StoredRecord] = {}
         self._texts: dict[frozenset[Cid], SignedText] = {}
 
     def marks(self, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None) -> list[SignOff]:
@@ -75,14 +75,14 @@ class Ledger:
         return sorted(filter(None, found), key=age)
 
     @cached_property
-    def requests(self) -> list[Request]:
+    def requests(self) -> list[SignOffRequest]:
         asking = self.marks(PLEASE_READ)
         ending = self.marks(REQUEST_ENDED) if asking else []
         found = requests_among(asking + ending, partial(has_admin_right, self.db))
         return [one for one in found if one.first.asker not in self.view.blocked]
 
     @cached_property
-    def open_requests(self) -> list[Request]:
+    def open_requests(self) -> list[SignOffRequest]:
         return [one for one in self.requests if one.ended is None] if self.is_open else []
 
     @cached_property
@@ -97,17 +97,17 @@ class Ledger:
     def may_ask(self) -> bool:
         return self.is_open and self.state.kind != "question" and self.view.me not in readers_of(self.circle)
 
-    def manages(self, request: Request) -> bool:
+    def manages(self, request: SignOffRequest) -> bool:
         return self.is_admin or request.first.asker == self.view.me
 
-    def waits(self, request: Request) -> bool:
+    def waits(self, request: SignOffRequest) -> bool:
         is_open = self.is_open and request.ended is None and request.asks(self.view.me)
         return is_open and not any(request.name in one.answers for one in self.own_reads)
 
-    def asked(self, request: Request) -> set[AuthorId]:
+    def asked(self, request: SignOffRequest) -> set[AuthorId]:
         return {one for one in self.members if request.asks(one)}
 
-    def answers(self, request: Request) -> dict[AuthorId, SignOff]:
+    def answers(self, request: SignOffRequest) -> dict[AuthorId, SignOff]:
         """Return the first signature of each person whom a read request asks, including former members."""
         found = reversed(self.marks(READ, naming=request.name))
         return {
@@ -121,7 +121,7 @@ class Ledger:
         scopes = {one.scope for one in held_versions(self.db, self.present)}
         return {person for person, epochs in self._limits(people) if not scopes <= epochs}
 
-    def shut_out(self, request: Request, people: Collection[AuthorId]) -> set[AuthorId]:
+    def shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
         """Return the members among `people` who cannot decrypt a read request or the item's current text."""
         scopes = {self._held[one.record.id].scope for one in request.said}
         blind = {person for person, epochs in self._limits(people) if scopes.isdisjoint(epochs)}
@@ -132,7 +132,7 @@ class Ledger:
             return []
         return [(one, set(circle.readable_by(one))) for one in people if not circle.has_past(one)]
 
-    def chosen(self, typed: str | None, among: Iterable[Request]) -> Request | None:
+    def chosen(self, typed: str | None, among: Iterable[SignOffRequest]) -> SignOffRequest | None:
         """Find a read request by the id prefix `typed`, among the requests that the user manages.
 
         Without `typed`, return the newest one, preferring open requests and then the user's own.
@@ -194,7 +194,7 @@ class Ledger:
             cid_text(record.id), by, body.mark or "", record.time, received, self.text(body.base)
         )
 
-    def described(self, request: Request) -> ReadRequest:
+    def described(self, request: SignOffRequest) -> ReadRequest:
         first, newest = request.first, request.newest
         found = ReadRequest(
             cid_text(request.name),
@@ -213,7 +213,7 @@ class Ledger:
         )
         return replace(found, manages=self.manages(request))
 
-    def counted(self, request: Request) -> ReadRequest:
+    def counted(self, request: SignOffRequest) -> ReadRequest:
         """Describe a read request. If the user manages it, add how many people were asked and have signed."""
         found = self.described(request)
         if not found.manages:

@@ -12,7 +12,7 @@ from pknd.library.sign_offs.ledger import Ledger
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.store.records.overview import CommentList
 
-_MOST_OWN_VERSIONS = 200
+_MAX_OWN_VERSIONS = 200
 
 
 def known_texts(ledger: Ledger) -> list[tuple[Cid, ...]]:
@@ -34,7 +34,7 @@ def knows_present(ledger: Ledger, now: int) -> bool:
     if len(ledger.present) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
         return False
     base = ledger.present
-    for _ in range(_MOST_OWN_VERSIONS):
+    for _ in range(_MAX_OWN_VERSIONS):
         if not base or any(set(base) == set(one) for one in known):
             return True
         if len(base) > 1 or not (held := held_versions(ledger.db, base)):

@@ -37,7 +37,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment
-from pkn_protocol.sign_offs.marks import MOST_ANSWERS, WORDS, Request, calendar_day
+from pkn_protocol.sign_offs.marks import MAX_ANSWERED_REQUESTS, WORDS, SignOffRequest, calendar_day
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -47,7 +47,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import restated
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.references import find_item
@@ -192,7 +192,11 @@ class SignOffs:
             if same and not answers:
                 return same[-1].record.id
             return _Mark(
-                ledger.state, READ, base, WORDS[READ], {"answers": answers[:MOST_ANSWERS]} if answers else {}
+                ledger.state,
+                READ,
+                base,
+                WORDS[READ],
+                {"answers": answers[:MAX_ANSWERED_REQUESTS]} if answers else {},
             )
 
         async with self._writing:
@@ -266,7 +270,7 @@ class SignOffs:
     async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
         """Send a read request again. It then also reaches members who joined without access to history."""
 
-        def plan(ledger: Ledger) -> tuple[_Mark, Request, set[AuthorId], bool]:
+        def plan(ledger: Ledger) -> tuple[_Mark, SignOffRequest, set[AuthorId], bool]:
             request, people = _open_request(ledger, wanted.request), _members(ledger, wanted.people)
             missing = ledger.asked(request) - ledger.answers(request).keys()
             if others := set(people) - missing:
@@ -328,7 +332,7 @@ class SignOffs:
         body = Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark)
         extra = mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {})
         draft = UnsignedRecord(
-            "comment", state.circle, state.item, (), extra, body=body, premises=[goes_on(state)]
+            "comment", state.circle, state.item, (), extra, body=body, preconditions=[goes_on(state)]
         )
         [(record, _)] = await self._publisher.commit([replace(draft, needs_admin=mark.mark == APPROVED)])
         return replace(written, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
@@ -378,7 +382,7 @@ class SignOffs:
         )
         if draft is None:
             return None
-        [made] = await self._publisher.publish([draft.stating(joined=True)])
+        [made] = await self._publisher.publish([draft.with_fields(joined=True)])
         return made.record.id
 
     def _settled(self, ledger: Ledger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
@@ -435,7 +439,7 @@ def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
     return base
 
 
-def _answers(ledger: Ledger, base: Collection[Cid], request: Request) -> bool:
+def _answers(ledger: Ledger, base: Collection[Cid], request: SignOffRequest) -> bool:
     """Tell whether signing `base` fulfils a read request: it must be the requested text or a later one."""
     db, asked = ledger.db, request.first.base
     if origins_of(db, base) == origins_of(db, asked):
@@ -462,7 +466,7 @@ def _members(ledger: Ledger, typed: Sequence[str]) -> tuple[AuthorId, ...]:
     return people
 
 
-def _open_request(ledger: Ledger, typed: str | None) -> Request:
+def _open_request(ledger: Ledger, typed: str | None) -> SignOffRequest:
     if not ledger.open_requests:
         raise DomainError(ErrorCode.CONFLICT, "it has no open request to read it")
     if (request := ledger.chosen(typed, ledger.open_requests)) is None:
@@ -470,11 +474,11 @@ def _open_request(ledger: Ledger, typed: str | None) -> Request:
     return request
 
 
-def _naming(request: Request) -> dict[str, Value]:
+def _naming(request: SignOffRequest) -> dict[str, Value]:
     return {"request": CidLink(request.name), "asker": request.first.asker}
 
 
-def _ending(ledger: Ledger, request: Request) -> _Mark:
+def _ending(ledger: Ledger, request: SignOffRequest) -> _Mark:
     return _Mark(ledger.state, REQUEST_ENDED, request.first.base, WORDS[REQUEST_ENDED], _naming(request))
 
 
@@ -485,7 +489,7 @@ def _asking(
     due: str | None,
     note: str,
     *,
-    repeats: Request | None = None,
+    repeats: SignOffRequest | None = None,
 ) -> _Mark:
     names = "".join(f" @{' '.join(ledger.public_name(one).split())[:32]}" for one in people)
     text = f"{WORDS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()

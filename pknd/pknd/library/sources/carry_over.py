@@ -18,8 +18,8 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind, first_line
 from pknd.formats.capture.files.reading import capture_text
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent, first_line
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.library.publishing.drafts import analysed_part
@@ -39,49 +39,49 @@ _HASHED_BYTES = 4 * 1024 * 1024
 def carried(
     db: sqlite3.Connection,
     files: BlockFiles,
-    captured: Captured,
+    parsed: ParsedContent,
     path: Path,
     *,
     came: Record,
     newest: Record,
     digest: bytes,
     default_lang: str,
-) -> Captured:
+) -> ParsedContent:
     """Add the metadata that the user set in pkn, such as an edited title, to a parsed file.
 
     `came` is the version last published from the file, and `digest` is the file's hash at that time.
     """
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
-        return captured
+        return parsed
     old = stored_text(db, files, came)
     if old is None:
         # Such a file says nothing of itself; its title is its name.
-        name = captured.title if captured.url is not None else item.name
-        old = alone = replace(captured, title=name or captured.title, tags=(), dated=None, lang=None)
+        name = parsed.title if parsed.url is not None else item.name
+        old = alone = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
     else:
         alone = _as_it_was(old, came, item, path, digest) or old
         if newest is came and _says_all(alone, came, item):
-            return captured
+            return parsed
     called = _plain(alone.title) != latest.title
-    titles_itself = captured.media_type in _TITLED and captured.title != old.title
+    titles_itself = parsed.media_type in _TITLED and parsed.title != old.title
     # A wiki's page may have its title from its name.
-    titles_itself = titles_itself and bool(captured.stated_title or captured.title != alone.title)
+    titles_itself = titles_itself and bool(parsed.stated_title or parsed.title != alone.title)
     kind = ItemKind(newest.kind)
     dropped = set(item.tags) - set(latest.tags)
     said = tuple(tag for tag in latest.tags if tag not in alone.tags)
     return replace(
-        captured,
-        title=latest.title if called and not titles_itself else captured.title,
+        parsed,
+        title=latest.title if called and not titles_itself else parsed.title,
         is_title_given=False if titles_itself else None,
-        kind=kind if kind is not alone.kind and captured.kind is old.kind else captured.kind,
-        tags=tuple(dict.fromkeys((*(tag for tag in captured.tags if tag not in dropped), *said))),
-        lang=captured.lang or (_given_language(old, latest, default_lang) if alone.lang is None else None),
-        dated=newest.dated if captured.dated is None and newest.dated != alone.dated else captured.dated,
+        kind=kind if kind is not alone.kind and parsed.kind is old.kind else parsed.kind,
+        tags=tuple(dict.fromkeys((*(tag for tag in parsed.tags if tag not in dropped), *said))),
+        lang=parsed.lang or (_given_language(old, latest, default_lang) if alone.lang is None else None),
+        dated=newest.dated if parsed.dated is None and newest.dated != alone.dated else parsed.dated,
     )
 
 
-def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Captured | None:
+def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> ParsedContent | None:
     """Load the stored text of a version, and parse it like a file without front matter."""
     item = record.body
     payload = item.payload if isinstance(item, Item) else None
@@ -99,7 +99,9 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
         return None
 
 
-def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
+def _as_it_was(
+    old: ParsedContent, came: Record, item: Item, path: Path, digest: bytes
+) -> ParsedContent | None:
     """Rebuild a file as it was when the user last published it."""
     # Guess the file's metadata until the hash matches.
     tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
@@ -111,7 +113,7 @@ def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: byte
     return None
 
 
-def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
+def _readings(old: ParsedContent, came: Record, item: Item) -> Iterator[ParsedContent]:
     """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
     media_type = old.media_type if item.payload is None else item.payload.type
     text = old.text or ""
@@ -142,7 +144,7 @@ def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
         )
 
 
-def _says_all(alone: Captured, came: Record, item: Item) -> bool:
+def _says_all(alone: ParsedContent, came: Record, item: Item) -> bool:
     """Tell whether a published version and a parsed file have the same title, kind, tags and date."""
     return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
         item.title,
@@ -156,7 +158,7 @@ def _plain(title: str) -> str:
     return " ".join(title.split())
 
 
-def _given_language(old: Captured, item: Item, default_lang: str) -> str | None:
+def _given_language(old: ParsedContent, item: Item, default_lang: str) -> str | None:
     """Return the language that the user chose for a version. A detected language does not count."""
     if old.text is None or item.lang is None:
         return item.lang

@@ -7,14 +7,14 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDINGS, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import source_hash
 from pkn_protocol.records.targets import former_name, name_key
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.payloads import content_sizes
 from pknd.library.sources.file_versions import last_from_file, source_hash_of
 from pknd.library.sources.returned_items import has_content
@@ -96,19 +96,19 @@ def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
 
 
 def continued_source(
-    db: sqlite3.Connection, state: ItemState, file: SourceFile, captured: Captured
+    db: sqlite3.Connection, state: ItemState, file: SourceFile, parsed: ParsedContent
 ) -> Source:
     """Link a newly imported file to an existing item, and choose the version that the file is based on.
 
     The file counts as unchanged if any stored version has the same content.
     """
-    held, sizes = [one.record for one in versions(db, state.item) if one.shown], content_sizes(captured)
+    held, sizes = [one.record for one in versions(db, state.item) if one.shown], content_sizes(parsed)
     # The version that came of the file is best: later ones with its text only have other fields.
     for one in (
         *(one for one in held if body_of(one).source),
         *(one for one in held[::-1] if not body_of(one).source),
     ):
-        if (payload := body_of(one).payload) and payload.size in sizes and has_content(one, captured):
+        if (payload := body_of(one).payload) and payload.size in sizes and has_content(one, parsed):
             return Source(file, state.item, one.id)
     base = last_from_file(db, state.item) or _last_by_owner(state, held)
     # A newcomer may hold only colleagues' edits. They must stay current.
@@ -121,7 +121,7 @@ def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
     An imported file replaces this version, so it must contain no colleague's edit. A missing earlier version,
     as on a new member's machine, could be such an edit.
     """
-    history = History(held)
+    history = VersionHistory(held)
     own = {one.id: one for one in held if one.author == state.owner}
     plain = {cid for cid, one in own.items() if own.keys() >= set(one.replaces)}
     return next((one for one in own.values() if plain.issuperset(history.upto([one.id]))), None)

@@ -17,7 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.publishing.gate import retraction_draft
-from pknd.library.publishing.premises import Premise, same_heads, same_remarks
+from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.returned_items import has_content
 from pknd.storage.environment import Environment
@@ -35,7 +35,7 @@ class _Pair:
     source: Source
     here: Record
     twin: Record
-    premises: tuple[Premise, ...]
+    preconditions: tuple[Precondition, ...]
 
 
 class DuplicateItems:
@@ -79,7 +79,7 @@ class DuplicateItems:
             put_sources, sources=[replace(pair.source, item=pair.twin.item_id, record=pair.twin.id)]
         )
         await self._publisher.commit(
-            [retraction_draft(pair.here.audience, pair.source.item, *pair.premises, along=twin)]
+            [retraction_draft(pair.here.audience, pair.source.item, *pair.preconditions, in_transaction=twin)]
         )
 
     def _alike(self, db: sqlite3.Connection) -> Iterator[_Pair]:
@@ -106,10 +106,10 @@ def _summary(record: Record) -> object:
 
 def _is_one_file(pair: _Pair) -> bool:
     try:
-        captured = capture_file(pair.source.path)
+        parsed = capture_file(pair.source.path)
     except (DomainError, OSError):
         return False
-    return has_content(pair.here, captured) and has_content(pair.twin, captured)
+    return has_content(pair.here, parsed) and has_content(pair.twin, parsed)
 
 
 def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_Pair]) -> list[str | None]:

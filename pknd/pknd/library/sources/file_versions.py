@@ -70,12 +70,12 @@ def with_source_hash(draft: UnsignedVersion) -> UnsignedVersion:
 
     The draft's folder is part of that path, so set the folder first.
     """
-    name = draft.captured.name
+    name = draft.parsed.name
     if draft.source is None or not name or name_in(draft.audience) is None:
-        return draft.stating(source=None) if draft.fields.source else draft
+        return draft.with_fields(source=None) if draft.fields.source else draft
     if draft.fields.path is None and draft.fields.source is not None:
         return draft
-    return draft.stating(source=source_hash(draft.fields.path or TOP, name))
+    return draft.with_fields(source=source_hash(draft.fields.path or TOP, name))
 
 
 def lasting_source_hash(

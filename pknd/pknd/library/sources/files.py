@@ -14,13 +14,13 @@ from pathlib import Path
 from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, are_other_entries, canonical
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.audience_changes import first_held, new_item_of
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -42,9 +42,9 @@ _TELLING_BYTES = 64
 """Size in bytes below which two files may have the same content by chance."""
 
 
-def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> SourceFile:
+def file_now(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
     """Record a file's path and hashes, to recognise it later. Raises OSError if the file is missing."""
-    return SourceFile(path, digest_of(path, captured), _content_of(path, captured), tuple(names))
+    return SourceFile(path, digest_of(path, parsed), _content_of(path, parsed), tuple(names))
 
 
 def source_of(
@@ -118,33 +118,33 @@ def merges_edits(db: sqlite3.Connection, item: Cid) -> bool:
     return keeps_edits(db, item) or bool(db.execute(writers, (item,)).fetchone()[0])
 
 
-def is_here(db: sqlite3.Connection, held: Held) -> bool:
+def is_here(db: sqlite3.Connection, held: StoredRecord) -> bool:
     """Tell whether the content of a version is completely stored on this machine."""
     item = held.record.body
     return not isinstance(item, Item) or item.payload is None or is_complete(db, held.rowid)
 
 
-def digest_of(path: Path, captured: Captured) -> bytes:
+def digest_of(path: Path, parsed: ParsedContent) -> bytes:
     """Hash a file's metadata and content, to detect later changes."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
-    if captured.media_type in ONCE_PLAIN_TEXT:
+    if parsed.media_type in ONCE_PLAIN_TEXT:
         # As earlier releases digested it, so that a retracted mail does not count as a changed file.
-        captured = replace(captured, kind=ItemKind.NOTE, media_type="text/plain")
+        parsed = replace(parsed, kind=ItemKind.NOTE, media_type="text/plain")
     fields = (
-        captured.kind,
-        captured.title,
-        captured.media_type,
-        captured.tags,
-        captured.lang,
-        captured.dated,
-        captured.url,
+        parsed.kind,
+        parsed.title,
+        parsed.media_type,
+        parsed.tags,
+        parsed.lang,
+        parsed.dated,
+        parsed.url,
     )
     digest.update(repr(fields).encode("utf-8"))
-    if captured.data is not None:
-        digest.update(captured.data)
-    elif captured.path is not None and captured.is_copied:
-        digest.update(_digest_of_bytes(captured.path))
-    elif captured.path is not None:  # pkn keeps no copy of this file.
+    if parsed.data is not None:
+        digest.update(parsed.data)
+    elif parsed.path is not None and parsed.is_copied:
+        digest.update(_digest_of_bytes(parsed.path))
+    elif parsed.path is not None:  # pkn keeps no copy of this file.
         about = path.stat()
         digest.update(_state(about.st_size, about.st_mtime_ns))
     return digest.digest()
@@ -167,13 +167,13 @@ def digest_of_state(size: int, mtime_ns: int) -> bytes:
     return blake2b(_state(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
 
 
-def _content_of(path: Path, captured: Captured) -> bytes:
-    if captured.data is not None:
-        return digest_of_content(captured.data)
-    if captured.path is None:
+def _content_of(path: Path, parsed: ParsedContent) -> bytes:
+    if parsed.data is not None:
+        return digest_of_content(parsed.data)
+    if parsed.path is None:
         return b""
-    if captured.is_copied:
-        return _digest_of_bytes(captured.path)
+    if parsed.is_copied:
+        return _digest_of_bytes(parsed.path)
     about = path.stat()
     return digest_of_state(about.st_size, about.st_mtime_ns)
 

@@ -14,13 +14,13 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
-from pknd.library.publishing.premises import Premise, goes_on, same_heads, same_source
+from pknd.library.publishing.preconditions import Precondition, goes_on, same_heads, same_source
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.carry_over import carried
@@ -37,7 +37,7 @@ from pknd.social.trust.audiences import at_most, audience_label, audience_of, wi
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import CONVERTS_SINCE
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
@@ -51,7 +51,7 @@ LEAVES_TRASH = "it was in the trash, and the change brings it back"
 
 
 @value_class
-class Readers:
+class AudienceRules:
     """Settings and limits that decide who may read a published file."""
 
     default: str  # applies if neither of the next two is set
@@ -110,7 +110,7 @@ class Plan:
     is_fixed: bool = False  # only a change of the file may make a version, not its links or its kind
     is_erased: bool = False  # the file may have words that an admin erased
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
-    premises: tuple[Premise, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
     is_exported: bool = False  # pkn wrote the file from `source`, without hidden comments
     is_relocated: bool = False  # the source gets its new path before anything is written
 
@@ -132,7 +132,7 @@ def plan_file(
     db: sqlite3.Connection,
     files: BlockFiles,
     file: SourceFile,
-    readers: Readers,
+    readers: AudienceRules,
     source: Source | None,
     noted: Source | None,
     people: PeopleView,
@@ -147,12 +147,12 @@ def plan_file(
         DomainError: the requested audience does not exist.
     """
     current = None if source is None else current_version(db, source.item)
-    premise = same_source(file.path, source, noted)
+    precondition = same_source(file.path, source, noted)
     if source is None or current is None:
-        return Plan(file, *readers.audience(None), source, premises=(premise,))
+        return Plan(file, *readers.audience(None), source, preconditions=(precondition,))
     state, was = state_of(db, source.item), current.record.audience or PUBLIC
     audience, why = readers.audience(was)
-    plan = partial(Plan, premises=(premise, goes_on(state)))
+    plan = partial(Plan, preconditions=(precondition, goes_on(state)))
     if state.ended:
         # Nothing can follow the placeholder, so only a new item could have the file.
         if source.digest == file.digest and audience == was:
@@ -192,7 +192,7 @@ def plan_file(
     )
 
 
-def _may_be_same(db: sqlite3.Connection, file: SourceFile, source: Source, came: Held) -> bool:
+def _may_be_same(db: sqlite3.Connection, file: SourceFile, source: Source, came: StoredRecord) -> bool:
     """Tell whether a file may have another digest only because pkn titles, tags or converts it otherwise."""
     if file.content and file.content == source.file.content:
         return True
@@ -204,8 +204,8 @@ def _needs_version(
     db: sqlite3.Connection,
     file: SourceFile,
     source: Source,
-    came: Held | None,
-    current: Held,
+    came: StoredRecord | None,
+    current: StoredRecord,
     me: AuthorId,
     *,
     traces: bool,
@@ -233,8 +233,8 @@ def _has_other_bytes(path: Path, version: Record) -> bool:
         is_suspect = about.st_size > REFERENCE_ABOVE_BYTES and about.st_ctime * 1000 >= version.time
         if payload is None or not is_suspect or payload.size != about.st_size:
             return False
-        captured = capture_file(path)
-        return not any(is_content_of(captured, payload, traces=traces) for traces in (True, False))
+        parsed = capture_file(path)
+        return not any(is_content_of(parsed, payload, traces=traces) for traces in (True, False))
     except (DomainError, OSError):
         # The file has changed again, so the next scan looks at it.
         return False
@@ -252,7 +252,7 @@ def next_version(
     db: sqlite3.Connection,
     files: BlockFiles,
     plan: Plan,
-    captured: Captured,
+    parsed: ParsedContent,
     people: PeopleView,
     *,
     default_lang: str,
@@ -260,65 +260,65 @@ def next_version(
     """Draft the next version of a file's item. Also return any warning for the user."""
     # The draft's links are resolved later.
     draft = UnsignedVersion(
-        captured, plan.audience, source=plan.file, moved_from=plan.moved_from, premises=plan.premises
+        parsed, plan.audience, source=plan.file, moved_from=plan.moved_from, preconditions=plan.preconditions
     )
     if (source := plan.source) is None or (current := current_version(db, source.item)) is None:
         return draft, None
     item, state = source.item, state_of(db, source.item)
     if plan.left is not None:
-        if state.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
-            captured = replace(captured, kind=ItemKind.PAGE)
+        if state.kind == ItemKind.PAGE and parsed.kind is ItemKind.NOTE:
+            parsed = replace(parsed, kind=ItemKind.PAGE)
         # A colleague's item goes on, whatever becomes of the user's copy of its file.
         was = state.lineage if is_own(state, people.me) else ()
-        return replace(draft, captured=captured).stating(was=was), None
+        return replace(draft, parsed=parsed).with_fields(was=was), None
     came, own, title = (
         (get(db, source.record) or current).record,
         own_heads(db, state, people.me),
-        captured.title,
+        parsed.title,
     )
     if came.id in state.late:
         came = current.record
     newest = own[0] if own else came
-    captured = carried(
+    parsed = carried(
         db,
         files,
-        captured,
+        parsed,
         source.path,
         came=came,
         newest=newest,
         digest=source.digest,
         default_lang=default_lang,
     )
-    if state.kind and (captured.kind == newest.kind or not governs(state, people)):
-        captured = replace(captured, kind=ItemKind(state.kind))
+    if state.kind and (parsed.kind == newest.kind or not governs(state, people)):
+        parsed = replace(parsed, kind=ItemKind(state.kind))
     draft = replace(
-        draft_next(state, current.record, captured, ()),
-        premises=plan.premises,
+        draft_next(state, current.record, parsed, ()),
+        preconditions=plan.preconditions,
         source=plan.file,
         moved_from=plan.moved_from,
         expires=None,
-    ).stating(source=lasting_source_hash(db, state, came, captured.name), cleaned=level_of_file(db, state))
+    ).with_fields(source=lasting_source_hash(db, state, came, parsed.name), cleaned=level_of_file(db, state))
     note: str | None = None
     if source.digest == ADDED_TO:
-        captured, note = _added_to(db, files, newest, captured, title=title)
+        parsed, note = _added_to(db, files, newest, parsed, title=title)
     elif source.digest == SHARED_WITH_PLACE:
         step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
         note = Notice("its earlier version still names the place", step)
-    elif captured.text is not None and (
+    elif parsed.text is not None and (
         plan.as_page or plan.is_exported or not is_own(state, people.me) or merges_edits(db, item)
     ):
-        if plan.is_exported and captured.data is not None:
-            text = with_earlier_comments(db, files, [get(db, came.id) or current], captured.text, people.me)
-            if text != captured.text:
-                captured = replace(captured, text=text, data=(data := text.encode()), size=len(data))
+        if plan.is_exported and parsed.data is not None:
+            text = with_earlier_comments(db, files, [get(db, came.id) or current], parsed.text, people.me)
+            if text != parsed.text:
+                parsed = replace(parsed, text=text, data=(data := text.encode()), size=len(data))
         replaces = replaced_by_file(db, files, state, source, people.me)
-        return replace(draft, captured=captured, replaces=replaces), None
+        return replace(draft, parsed=parsed, replaces=replaces), None
     elif own and not came_of_file(db, item, newest.id):
         step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
         note = Notice("it replaces a version that you edited here", step)
     # An item without heads ends in a notice.
     bases = [came.id, *(one.id for one in own), *(() if state.heads else (current.record.id,))]
-    return replace(draft, captured=captured, replaces=replaced_with(db, bases)), note
+    return replace(draft, parsed=parsed, replaces=replaced_with(db, bases)), note
 
 
 def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
@@ -331,10 +331,10 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 
 def _added_to(
-    db: sqlite3.Connection, files: BlockFiles, before: Record, captured: Captured, *, title: str
-) -> tuple[Captured, str | None]:
+    db: sqlite3.Connection, files: BlockFiles, before: Record, parsed: ParsedContent, *, title: str
+) -> tuple[ParsedContent, str | None]:
     """Merge an imported bookmark with the bookmark that the user already has."""
-    old, text, note = "", captured.text or "", None
+    old, text, note = "", parsed.text or "", None
     if isinstance(before.body, Item):
         try:
             old = note_of(db, files, before.body)
@@ -343,13 +343,13 @@ def _added_to(
                 "its earlier note could not be read, and stays in the version before",
                 NextStep(Step.SHOW_HISTORY, {"item": cid_text(before.item_id)}),
             )
-        if before.body.title in (captured.url or ""):  # The old title is only the address.
-            captured = replace(captured, title=title)
+        if before.body.title in (parsed.url or ""):  # The old title is only the address.
+            parsed = replace(parsed, title=title)
     if not old or old in text:
-        return captured, note
+        return parsed, note
     text = f"{text}\n\n{old}".strip()
     data = text.encode("utf-8", "replace")
-    return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data)), note
+    return replace(parsed, text=text, excerpt=f"{text}\n{parsed.url}", data=data, size=len(data)), note
 
 
 def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets, me: AuthorId) -> bool:
@@ -364,7 +364,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets, me: AuthorId
 
 
 def with_links(
-    db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets, me: AuthorId
+    db: sqlite3.Connection, plan: Plan, parsed: ParsedContent, links: Targets, me: AuthorId
 ) -> UnsignedVersion | None:
     """Draft a new version of an unchanged file, to add links whose target items now exist."""
     held = None if plan.source is None else get(db, plan.source.record)
@@ -372,11 +372,11 @@ def with_links(
         return None
     record, item = held.record, held.record.body
     # After old versions were dropped, the file's version may be an edited one.
-    if not isinstance(item, Item) or not has_content(record, captured):
+    if not isinstance(item, Item) or not has_content(record, parsed):
         return None
     state = state_of(db, record.item_id)
     same = replace(
-        captured,
+        parsed,
         kind=ItemKind(state.kind or record.kind),
         title=item.title,
         tags=item.tags,
@@ -385,7 +385,9 @@ def with_links(
     )
     return replace(
         draft_next(state, record, same, replaced_with(db, [record.id])),
-        premises=(*plan.premises, same_heads(state)),
+        preconditions=(*plan.preconditions, same_heads(state)),
         source=plan.file,
         targets=links,
-    ).stating(cleaned=level_of_file(db, state), source=lasting_source_hash(db, state, record, captured.name))
+    ).with_fields(
+        cleaned=level_of_file(db, state), source=lasting_source_hash(db, state, record, parsed.name)
+    )

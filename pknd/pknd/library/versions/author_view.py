@@ -17,14 +17,14 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.references import find_item
 from pknd.library.versions.item_text import ItemText
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
 
 def with_hidden(
     db: sqlite3.Connection,
     files: BlockFiles,
-    held: Held | ItemText,
+    held: StoredRecord | ItemText,
     detail: ItemDetail,
     me: AuthorId,
     *,

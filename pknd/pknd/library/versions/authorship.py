@@ -11,13 +11,13 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version, owner_of
 from pknd.storage.store.records.version_list import writers_of
 
-_MOST_CUTTINGS = 8
+_MAX_CUTTING_DEPTH = 8
 
 
 def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
     """Tell whether an item is no team's or other person's, and no cutting of such a one."""
     held = current_version(db, item)
-    for _ in range(_MOST_CUTTINGS):
+    for _ in range(_MAX_CUTTING_DEPTH):
         if held is None or not isinstance(body := held.record.body, Item):
             return False
         item, audience = held.record.item_id, held.record.audience

@@ -14,13 +14,13 @@ from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.suggestions import accepted_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.late_versions import is_concealed
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, count_versions, numbered_versions
 
 
-def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int = 0) -> History:
+def history_of(db: sqlite3.Connection, held: StoredRecord, view: PeopleView, page: int = 0) -> History:
     """List the stored versions of an item, newest first. `page` paginates from 1, and 0 lists them all."""
     item = held.record.item_id
     total = count_versions(db, item)
@@ -44,7 +44,7 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int =
     return History(cid_text(item), tuple(shapes), total - len(concealed))
 
 
-def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> Version:
+def version_of(held: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")

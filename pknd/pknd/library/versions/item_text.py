@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Sequence
 
-from pkn_protocol.pages.history import History, merged_type, wording_of
+from pkn_protocol.pages.history import VersionHistory, merged_type, wording_of
 from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.text.ancestry import run_merge, versions_in
@@ -16,7 +16,7 @@ from pknd.library.contents.hidden_comments import own_text, with_earlier_comment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import has_drops, recent_history
 from pknd.storage.store.records.versions import knowledge, records_of
@@ -26,7 +26,7 @@ from pknd.storage.store.records.versions import knowledge, records_of
 class ItemText:
     """Merged text, title and tags of one or more versions. `versions` are newest first."""
 
-    versions: tuple[Held, ...]
+    versions: tuple[StoredRecord, ...]
     text: str
     title: str
     tags: tuple[str, ...]
@@ -71,7 +71,7 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
     return read_wording(db, files, state_of(db, item).wording)
 
 
-def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemText | None:
+def merged_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -> ItemText | None:
     """Return an item's merged text, to show in place of the version `held`.
 
     Return None if `held` is an old version, if the item's text is that of `held` alone, or if the item's
@@ -82,14 +82,14 @@ def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemTe
     return read_wording(db, files, state.wording) if is_other else None
 
 
-def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[Held]) -> ItemText | None:
+def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[StoredRecord]) -> ItemText | None:
     """Merge the texts of the `wanted` versions of an item. Return None unless all of them can be merged."""
     wording = wording_for(db, wanted)
     text = read_wording(db, files, wording)
     return text if text is not None and not wording.beside and text.ids == wording.merged else None
 
 
-def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
+def wording_for(db: sqlite3.Connection, wanted: Sequence[StoredRecord]) -> Wording:
     """Plan how to merge the `wanted` versions of an item. For its current versions, reuse the stored plan."""
     if len(ids := {one.record.id for one in wanted}) < 2:
         return wording_of(wanted[0].record) if wanted else Wording()
@@ -101,7 +101,7 @@ def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
     return history.wording(heads, heads[0], knowledge(db, item).has_text) if heads else Wording()
 
 
-def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> History:
+def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> VersionHistory:
     """Load the item's history as needed to merge `versions`. Load it whole only if records were erased."""
     if not has_drops(db, item):
         recent = recent_history(db, item)
@@ -111,9 +111,11 @@ def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> Hi
     return whole_history(db, item)
 
 
-def whole_history(db: sqlite3.Connection, item: Cid) -> History:
-    return History([held.record for held in records_of(db, item) if held.record.is_item], drops_of(db, item))
+def whole_history(db: sqlite3.Connection, item: Cid) -> VersionHistory:
+    return VersionHistory(
+        [held.record for held in records_of(db, item) if held.record.is_item], drops_of(db, item)
+    )
 
 
-def held_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[Held]:
+def held_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[StoredRecord]:
     return [one for cid in ids if (one := get(db, cid)) is not None]

@@ -25,17 +25,17 @@ from pknd.library.versions.author_view import content_of
 from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of, wording_for
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
 
 async def fetch_shown(
     store: Store, contents: ContentReader, ref: str, timeout_s: float
-) -> tuple[Held, ItemText | None]:
+) -> tuple[StoredRecord, ItemText | None]:
     """Find the version to show for `ref`. Also return the merged text, if several versions make it up."""
 
-    def find(db: sqlite3.Connection) -> tuple[Held, bool]:
+    def find(db: sqlite3.Connection) -> tuple[StoredRecord, bool]:
         held = find_item(db, ref)
         state = state_of(db, held.record.item_id)
         is_plain = state.wording.merged == (held.record.id,) and not state.wording.awaited
@@ -61,7 +61,7 @@ async def fetch_current(
 
 
 async def fetch_versions(
-    store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
+    store: Store, contents: ContentReader, wanted: Sequence[StoredRecord], timeout_s: float
 ) -> ItemText | None:
     """Merge the texts of the `wanted` versions, or return None if that fails.
 
@@ -73,14 +73,14 @@ async def fetch_versions(
 
 async def _fetch(
     store: Store,
-    bring: Callable[[Held, float], Awaitable[bool]],
+    bring: Callable[[StoredRecord, float], Awaitable[bool]],
     wording: Callable[[sqlite3.Connection], Wording],
     timeout_s: float,
 ) -> None:
     clock, tried = asyncio.get_running_loop().time, set[Cid]()
     deadline = clock() + timeout_s
 
-    def missing(db: sqlite3.Connection) -> Held | None:
+    def missing(db: sqlite3.Connection) -> StoredRecord | None:
         found = wording(db)
         texts = held_versions(db, [cid for cid in (*found.merged, *found.awaited) if cid not in tried])
         return next(

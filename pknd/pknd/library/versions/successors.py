@@ -13,16 +13,16 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_within, shown_item_of
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import state_of
 
 
-def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[Held]:
+def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[StoredRecord]:
     """Find the versions of an item that have these ids, newest first.
 
     Raises:
@@ -67,7 +67,7 @@ def replaced_with(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ..
     return replaced_by(own, [one.record.id for one in held])
 
 
-def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
+def replaced_by(held: Sequence[StoredRecord], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     """List the versions that an edit replaces: the edited versions and their ancestors."""
     ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
     first = ancestry.newest(bases)

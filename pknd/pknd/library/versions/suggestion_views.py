@@ -16,11 +16,13 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
 from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 
 
-def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequence[Comment]) -> list[Comment]:
+def with_suggestions(
+    db: sqlite3.Connection, held: Sequence[StoredRecord], shown: Sequence[Comment]
+) -> list[Comment]:
     """Add to each comment the change that it suggests, if any."""
     found = {cid_text(one.record.id): one for one in suggestions_among(db, held)}
 
@@ -42,7 +44,9 @@ def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequen
     return [described(comment) for comment in shown]
 
 
-def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
+def with_editors(
+    db: sqlite3.Connection, held: StoredRecord, detail: ItemDetail, view: PeopleView
+) -> ItemDetail:
     """Add to `detail` how the user can edit the item."""
     state = state_of(db, held.record.item_id)
     way = way_to_edit(db, state, view)
@@ -57,7 +61,9 @@ def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: P
     )
 
 
-def _waiting(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> WaitingEdits | None:
+def _waiting(
+    db: sqlite3.Connection, held: StoredRecord, detail: ItemDetail, view: PeopleView
+) -> WaitingEdits | None:
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
     page, shown = (

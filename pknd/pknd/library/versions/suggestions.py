@@ -16,7 +16,7 @@ from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
 from pknd.library.versions.item_text import ItemText
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, own_remarks, remarks_on
 from pknd.storage.store.records.states import state_of
 
@@ -41,7 +41,7 @@ class Suggested:
         return mark_of(self.decision) or OPEN
 
 
-def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
+def suggestions_among(db: sqlite3.Connection, comments: Sequence[StoredRecord]) -> list[Suggested]:
     """Find the suggested changes in an item's comments, each with the reply that accepts or declines it."""
     found, used = [], Counter[AuthorId]()
     for record in (one.record for one in reversed(comments)):

@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.library.contents.reader import ContentReader
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 
 T = TypeVar("T")
 
@@ -32,7 +32,7 @@ class VersionTexts:
         self._deadline = env.monotonic() + timeout_s
         self.known: dict[Cid, str | None] = {}  # None marks a text that is unavailable.
 
-    async def need(self, held: Held) -> str:
+    async def need(self, held: StoredRecord) -> str:
         """Return the text of a version, fetching it if needed.
 
         Raises:
@@ -68,7 +68,7 @@ class VersionTexts:
             with contextlib.suppress(DomainError):
                 await self.need(held)
 
-    async def _read(self, held: Held) -> str | None:
+    async def _read(self, held: StoredRecord) -> str | None:
         item, files = held.record.body, self._env.store.files
         if isinstance(item, Item) and item.payload is None:
             return ""

@@ -17,11 +17,11 @@ from pknd.base import log
 from pknd.network.channel.budgets import BulkBudget
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import PIECE_BYTES, Limits
-from pknd.network.channel.listener import BLOCKS_PATH, Guest, plain
+from pknd.network.channel.listener import BLOCKS_PATH, IncomingConnection, plain
 from pknd.network.channel.registry import Registry
 
 _SCHEME = "Bearer "
-_MOST_TOKEN_CHARS = 128
+_MAX_TOKEN_CHARS = 128
 
 
 def token_text(token: bytes) -> str:
@@ -32,7 +32,7 @@ def token_text(token: bytes) -> str:
 def parse_token(header: str) -> bytes | None:
     """The token of an `Authorization` header; None where it holds none."""
     text = header.removeprefix(_SCHEME)
-    if text == header or len(text) > _MOST_TOKEN_CHARS:
+    if text == header or len(text) > _MAX_TOKEN_CHARS:
         return None
     try:
         return urlsafe_b64decode(text + "=" * (-len(text) % 4))
@@ -58,7 +58,7 @@ class BlockServer:
         self._clock = clock
         self._budget = BulkBudget(limits, clock())
 
-    async def answer(self, request: web.BaseRequest, guest: Guest) -> web.StreamResponse:
+    async def answer(self, request: web.BaseRequest, guest: IncomingConnection) -> web.StreamResponse:
         """One request for a block, or for a part of it."""
         token = parse_token(request.headers.get("Authorization", ""))
         connection = self._registry.by_token(token) if token is not None else None

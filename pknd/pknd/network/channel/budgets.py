@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from pknd.network.channel.limits import Limits
 
-_MOST_TRACKED = 4096
+_MAX_TRACKED_NETWORKS = 4096
 """Networks remembered; the one not heard of for longest is forgotten first."""
 _BURST_SHARE = 0.5
 """Half of a minute's connections may come at once."""
@@ -97,7 +97,7 @@ class ArrivalBudgets:
             network.unfinished = max(0, network.unfinished - 1)
 
     def _forget(self) -> None:
-        while len(self._networks) > _MOST_TRACKED:
+        while len(self._networks) > _MAX_TRACKED_NETWORKS:
             idle = next((name for name, use in self._networks.items() if not use.unfinished), None)
             if idle is None:
                 return

@@ -17,11 +17,11 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
+from pknd.network.channel.bounded_queue import BoundedQueue
 from pknd.network.channel.budgets import Meter
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.mailbox import Mailbox
 from pknd.network.channel.receiving import Receiving
 from pknd.network.channel.requests import OwnRequests, PeerRequests
 from pknd.network.channel.route import Route, Way
@@ -116,8 +116,8 @@ class Connection:
         self._meter = meter
         self._clock = clock
         self._limits = limits
-        self._outbox: Mailbox[bytes] = Mailbox(limits.outbox_frames, limits.outbox_bytes)
-        self._inbox: Mailbox[m.Message] = Mailbox(limits.inbox_frames, limits.inbox_bytes)
+        self._outbox: BoundedQueue[bytes] = BoundedQueue(limits.outbox_frames, limits.outbox_bytes)
+        self._inbox: BoundedQueue[m.Message] = BoundedQueue(limits.inbox_frames, limits.inbox_bytes)
         self._own = OwnRequests(self._put, self._put_first, limits)
         self._early: deque[bytes] = deque()
         self._closing: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()

@@ -23,7 +23,7 @@ from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
-from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
+from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_server, refuse
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
@@ -262,7 +262,7 @@ class DialClient:
                     ssl=self._context,
                     compress=0,
                     autoping=False,
-                    max_msg_size=MOST_FRAME_BYTES,
+                    max_msg_size=MAX_FRAME_BYTES,
                     timeout=aiohttp.ClientWSTimeout(ws_close=self._limits.close_seconds),
                 )
         except TimeoutError as error:

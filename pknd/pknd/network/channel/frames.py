@@ -16,7 +16,7 @@ from pkn_protocol.channel.messages import Close, Envelope
 
 WebSocket: TypeAlias = web.WebSocketResponse | aiohttp.ClientWebSocketResponse
 
-MOST_FRAME_BYTES = LARGEST_MESSAGE + 1
+MAX_FRAME_BYTES = LARGEST_MESSAGE + 1
 """The library refuses what is as long as its limit."""
 _CONTROL_IN_A_ROW = 64
 """Pings of the WebSocket itself without a message between them; ours are messages."""

@@ -27,17 +27,22 @@ CHANNEL_PATH = "/v1/channel"
 BLOCKS_PATH = "/v1/blocks/"
 _KEEP_ALIVE_SECONDS = 60.0
 """A connection for blocks may idle for so long."""
-_MOST_LINE_BYTES = 4096
-_MOST_HEADERS = 64
+_MAX_LINE_BYTES = 4096
+_MAX_HEADERS = 64
 _STOP_SECONDS = 0.3
-_LEAST_SECONDS = 0.001
+_MIN_TLS_SECONDS = 0.001
 
 
-class Guest:
+class IncomingConnection:
     """A connection from its arrival on. Until `settle` it counts as unfinished and has a deadline."""
 
     def __init__(
-        self, address: str, port: int, route: Route, deadline: float, on_settled: Callable[[Guest], None]
+        self,
+        address: str,
+        port: int,
+        route: Route,
+        deadline: float,
+        on_settled: Callable[[IncomingConnection], None],
     ) -> None:
         self.address = address
         self.port = port
@@ -62,7 +67,7 @@ class Guest:
         log.event("channel.refused", level, address=self.address, port=self.port, reason=reason)
 
 
-Answer = Callable[[web.BaseRequest, Guest], Awaitable[web.StreamResponse]]
+Answer = Callable[[web.BaseRequest, IncomingConnection], Awaitable[web.StreamResponse]]
 
 
 class Listener:
@@ -85,7 +90,7 @@ class Listener:
         self._clock = clock
         self._limits = limits
         self._arrivals = ArrivalBudgets(limits)
-        self._guests: dict[RequestHandler, Guest] = {}
+        self._guests: dict[RequestHandler, IncomingConnection] = {}
         self._tasks = Tasks()
         self._servers: list[asyncio.Server] = []
         self._http: _Http | None = None
@@ -100,9 +105,9 @@ class Listener:
             tcp_keepalive=False,
             keepalive_timeout=_KEEP_ALIVE_SECONDS,
             lingering_time=0,
-            max_line_size=_MOST_LINE_BYTES,
-            max_field_size=_MOST_LINE_BYTES,
-            max_headers=_MOST_HEADERS,
+            max_line_size=_MAX_LINE_BYTES,
+            max_field_size=_MAX_LINE_BYTES,
+            max_headers=_MAX_HEADERS,
         )
         for listening in sockets:
             self._servers.append(await loop.create_server(lambda: _Doorway(self, DIALLED), sock=listening))
@@ -151,12 +156,12 @@ class Listener:
             return
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._limits.handshake_seconds
-        guest = Guest(
+        guest = IncomingConnection(
             address, int(peer[1]), route, deadline, lambda guest: self._arrivals.leave(guest.address)
         )
         self._tasks.begin(self._secure(transport, guest))
 
-    async def _secure(self, raw: asyncio.Transport, guest: Guest) -> None:
+    async def _secure(self, raw: asyncio.Transport, guest: IncomingConnection) -> None:
         """TLS, then HTTP; whatever goes wrong ends in a line of the log."""
         if self._http is None:
             raw.abort()
@@ -172,7 +177,7 @@ class Listener:
                 handler,
                 self._context,
                 server_side=True,
-                ssl_handshake_timeout=max(guest.deadline - loop.time(), _LEAST_SECONDS),
+                ssl_handshake_timeout=max(guest.deadline - loop.time(), _MIN_TLS_SECONDS),
                 ssl_shutdown_timeout=self._limits.close_seconds,
             )
         except (OSError, EOFError) as error:
@@ -189,7 +194,7 @@ class Listener:
         handler.connection_made(transport)
         loop.call_at(guest.deadline, self._late, guest)
 
-    async def _took_ticket(self, raw: asyncio.Transport, guest: Guest) -> bool:
+    async def _took_ticket(self, raw: asyncio.Transport, guest: IncomingConnection) -> bool:
         """Hand on or refuse a connection that begins with a ticket. Return False for all others."""
         with raw.get_extra_info("socket").dup() as connection:
             async with asyncio.timeout_at(guest.deadline):
@@ -198,7 +203,7 @@ class Listener:
                 guest.refused("no valid ticket")
         return shown is not None
 
-    def _late(self, guest: Guest) -> None:
+    def _late(self, guest: IncomingConnection) -> None:
         # A channel's handshake has the same deadline and says why it ends; it is given time for that.
         if guest.settled or guest.transport is None or guest.transport.is_closing():
             return

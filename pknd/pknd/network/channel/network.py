@@ -16,7 +16,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import (
     GREATEST_VERSION,
-    LEAST_VERSION,
+    MIN_VERSION,
     Local,
     PeerAuthenticated,
     ServerHandshake,
@@ -35,10 +35,10 @@ from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.dial import DENIED, NONCE_BYTES, DialClient, FindTunnel, Turn
 from pknd.network.channel.errors import ConnectionClosed
-from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
+from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_client, refuse
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.listener import Guest, Listener
+from pknd.network.channel.listener import IncomingConnection, Listener
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.ports import AddressAbsent, listening_sockets
 from pknd.network.channel.ports import PortInUse as PortInUse
@@ -116,7 +116,7 @@ class Network:
         agent: str,
         random_bytes: Callable[[int], bytes],
         clock: Callable[[], float],
-        versions: tuple[int, int] = (LEAST_VERSION, GREATEST_VERSION),
+        versions: tuple[int, int] = (MIN_VERSION, GREATEST_VERSION),
         handshake_seconds: float | None = None,
         limits: Limits | None = None,
         find_tunnel: FindTunnel | None = None,
@@ -303,11 +303,11 @@ class Network:
         for connection in self._registry:
             connection.check()
 
-    async def _accept(self, request: web.BaseRequest, guest: Guest) -> web.StreamResponse:
+    async def _accept(self, request: web.BaseRequest, guest: IncomingConnection) -> web.StreamResponse:
         websocket = web.WebSocketResponse(
             compress=False,
             autoping=False,
-            max_msg_size=MOST_FRAME_BYTES,
+            max_msg_size=MAX_FRAME_BYTES,
             timeout=self._limits.close_seconds,
         )
         websocket.headers["Server"] = "pkn"

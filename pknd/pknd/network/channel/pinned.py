@@ -19,8 +19,8 @@ from pknd.network.channel.limits import Limits
 
 _IDLE_SECONDS = 30.0
 """Half of what the other side keeps an idle connection for."""
-_MOST_IDLE = 64
-_MOST_HEAD_BYTES = 16 * 1024
+_MAX_IDLE_CONNECTIONS = 64
+_MAX_HEAD_BYTES = 16 * 1024
 """Status line and headers, and what was read along of the body: a listener here sends some 250 bytes."""
 _PIECE_SECONDS = 0.25
 """As often as the owner looks at how far a transfer is. Over a fast way a piece is full long before."""
@@ -165,9 +165,9 @@ def _read_head(tls: ssl.SSLSocket) -> tuple[ReplyHead, bytes]:
     """Return the head of a reply, and the bytes of its body that came with it."""
     data = b""
     while HEAD_END not in data:
-        if len(data) == _MOST_HEAD_BYTES:
+        if len(data) == _MAX_HEAD_BYTES:
             raise BadReply("headers that are too long")
-        if not (piece := tls.recv(_MOST_HEAD_BYTES - len(data))):
+        if not (piece := tls.recv(_MAX_HEAD_BYTES - len(data))):
             raise ConnectionResetError("closed without an answer")
         data += piece
     head, _, beginning = data.partition(HEAD_END)
@@ -244,7 +244,7 @@ class Idle:
         oldest = time.perf_counter() - _IDLE_SECONDS
         kept = []
         for number, connection in enumerate(self._connections):
-            if connection.idle_since < oldest or number < len(self._connections) - _MOST_IDLE:
+            if connection.idle_since < oldest or number < len(self._connections) - _MAX_IDLE_CONNECTIONS:
                 connection.close()
             else:
                 kept.append(connection)

@@ -10,9 +10,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
+from pknd.network.channel.bounded_queue import BoundedQueue
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.mailbox import Mailbox
 
 Put = Callable[[m.Envelope], Awaitable[None]]
 PutFirst = Callable[[m.Envelope], bool]
@@ -26,7 +26,7 @@ class OwnRequests:
         self._put_first = put_first
         self._limits = limits
         self._places = asyncio.Semaphore(limits.outstanding)
-        self._waiting: dict[int, Mailbox[m.Message]] = {}
+        self._waiting: dict[int, BoundedQueue[m.Message]] = {}
         self._number = 0
         self._ended: ConnectionClosed | None = None
 
@@ -40,7 +40,7 @@ class OwnRequests:
             await self._places.acquire()
         self._number += 1
         number = self._number
-        replies: Mailbox[m.Message] = Mailbox(self._limits.replies_waiting)
+        replies: BoundedQueue[m.Message] = BoundedQueue(self._limits.replies_waiting)
         finished = False
         try:
             if self._ended is not None:
@@ -66,7 +66,7 @@ class OwnRequests:
         """
         self._number += 1
         number = self._number
-        replies: Mailbox[m.Message] = Mailbox(1)
+        replies: BoundedQueue[m.Message] = BoundedQueue(1)
         self._waiting[number] = replies
         try:
             if self._ended is not None:

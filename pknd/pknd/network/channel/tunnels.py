@@ -23,7 +23,7 @@ from pknd.storage.config.settings import Config
 _LOOKUP_SECONDS = 1.0
 """Behind a proxy, the local DNS server may never answer for public names."""
 _OPEN_SECONDS = 6.0
-_MOST_HEAD_BYTES = 16 * 1024
+_MAX_HEAD_BYTES = 16 * 1024
 
 
 class ProxyFailed(ConnectionError):
@@ -76,7 +76,7 @@ class Tunnel:
         head = b""
         # The listener is silent until it is spoken to, so none of its bytes are read along.
         while HEAD_END not in head:
-            if len(head) > _MOST_HEAD_BYTES or not (piece := await loop.sock_recv(connection, 4096)):
+            if len(head) > _MAX_HEAD_BYTES or not (piece := await loop.sock_recv(connection, 4096)):
                 raise BadReply
             head += piece
         return ReplyHead(head.partition(HEAD_END)[0]).status

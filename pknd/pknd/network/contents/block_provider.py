@@ -19,10 +19,10 @@ from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_
 
 _READ_AT_ONCE = 3
 """Reading and checking a block takes milliseconds of CPU; a block of an own file is sealed as well."""
-_MOST_CACHED = 8
+_MAX_CACHED_BLOCKS = 8
 """Blocks of up to 1 MiB. One that is requested in parts, or by several peers at a time, is read once."""
 
-_MOST_SCOPES = 8
+_MAX_RECENT_SCOPES = 8
 
 
 class BlockProvider:
@@ -32,7 +32,7 @@ class BlockProvider:
         self._env = env
         self._may_see = may_see
         self._threads = background_threads(_READ_AT_ONCE, "pkn-give")
-        self._cache = Memo(_MOST_CACHED)
+        self._cache = Memo(_MAX_CACHED_BLOCKS)
         self._scopes: list[bytes] = []
         """Scopes of the blocks that were given last."""
 
@@ -66,7 +66,9 @@ class BlockProvider:
         try:
             scopes, block = await loop.run_in_executor(self._threads, self._env.store.read_now, work)
             if block is None and scopes.isdisjoint(open_scopes) and self._is_open(connection, scopes):
-                self._scopes = [*scopes, *(one for one in self._scopes if one not in scopes)][:_MOST_SCOPES]
+                self._scopes = [*scopes, *(one for one in self._scopes if one not in scopes)][
+                    :_MAX_RECENT_SCOPES
+                ]
                 open_scopes = frozenset(scopes)
                 _, block = await loop.run_in_executor(self._threads, self._env.store.read_now, work)
         except OriginalChanged as error:
@@ -83,7 +85,7 @@ class BlockProvider:
         given = [
             cid
             for cid, total in zip(sizes, accumulate(sizes.values()), strict=True)
-            if total <= m.MOST_RECORD_BYTES
+            if total <= m.MAX_RECORD_BYTES
         ]
         blocks = await store.read(lambda db: [get_block(db, store.files, cid) for cid in given])
         return m.Blocks(tuple(block for block in blocks if block is not None))

@@ -22,11 +22,11 @@ from pknd.storage.store.contents.blocks import put_block, put_files
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translated
 
-_MOST_IN_GROUP = 16
+_MAX_GROUP_BLOCKS = 16
 """16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
 _GATHER_S = 0.08
 """Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
-MOST_WAITING = 32
+MAX_UNWRITTEN_BLOCKS = 32
 """Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
 
 
@@ -71,7 +71,7 @@ class BlockWriter:
 
     @property
     def is_full(self) -> bool:
-        return len(self._waiting) + len(self._group) >= MOST_WAITING
+        return len(self._waiting) + len(self._group) >= MAX_UNWRITTEN_BLOCKS
 
     def put(self, received: ReceivedBlock) -> None:
         if isinstance(received.block, PartialFile):
@@ -88,8 +88,8 @@ class BlockWriter:
         while True:
             await self._came.wait()
             await self._gather()
-            self._group = self._waiting[:_MOST_IN_GROUP]
-            del self._waiting[:_MOST_IN_GROUP]
+            self._group = self._waiting[:_MAX_GROUP_BLOCKS]
+            del self._waiting[:_MAX_GROUP_BLOCKS]
             if self._waiting:
                 self._came.set()
             if self._group:
@@ -104,7 +104,7 @@ class BlockWriter:
         """Wait a moment for a full group, if a whole block shows that more may follow."""
         with suppress(TimeoutError):
             async with asyncio.timeout(_GATHER_S):
-                while 0 < len(self._waiting) < _MOST_IN_GROUP and self._waiting[-1].size == BLOCK_BYTES:
+                while 0 < len(self._waiting) < _MAX_GROUP_BLOCKS and self._waiting[-1].size == BLOCK_BYTES:
                     await self._came.wait()
 
     async def close(self) -> None:

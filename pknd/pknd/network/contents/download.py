@@ -27,7 +27,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, bytes_used
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translated
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 PATIENCE_S = 30.0
 """When nobody who is here has what is missing, though something came: a daemon that restarts is back then."""
@@ -76,7 +76,7 @@ class ContentDownload:
         self,
         env: Environment,
         connections: Callable[[], Sequence[Connection]],
-        held: Held,
+        held: StoredRecord,
         payload: Payload,
         absent: Callable[[DeviceId], None] = lambda device: None,
     ) -> None:

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Callable
 from typing import TypeVar
 
-from pknd.storage.store.records.lookup import Held, is_in_row
+from pknd.storage.store.records.lookup import StoredRecord, is_in_row
 from pknd.storage.store.store import Store
 
 _T = TypeVar("_T")
@@ -19,7 +19,7 @@ class ItemGone(Exception):
 class FetchedItem:
     """Guard for a download's writes, so that none reaches the item that took a retracted one's row."""
 
-    def __init__(self, store: Store, held: Held) -> None:
+    def __init__(self, store: Store, held: StoredRecord) -> None:
         self.row = held.rowid
         self.is_gone = False
         """Whether a write found the item gone. Then nothing of its content is kept, even partial files."""

@@ -21,7 +21,7 @@ from weakref import WeakSet
 
 from cachetools import LRUCache
 
-from pkn_protocol.channel.messages import MOST_HAVE
+from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import PAYLOAD_BYTES
@@ -50,7 +50,7 @@ from pknd.storage.store.contents.missing import (
     missing_rows_of,
 )
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
-from pknd.storage.store.records.lookup import Held, get_row, is_in_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row, is_in_row
 from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.rows import parts
 
@@ -67,23 +67,23 @@ BACKGROUND_EVERY_S = 60.0
 """Between two looks at the room. A peer that has connected is first asked again after this time."""
 FIRST_RETRY_S = 1.0
 """A peer that passes a record on may not have its text yet."""
-MOST_RETRY_S = 3600.0
+MAX_RETRY_S = 3600.0
 """Each pause is twice the last one, up to this. No message tells that a peer has got a text after all."""
 _GATHER_S = 0.1
 """Records often come in a row. Their texts then share a request and a transaction."""
-MOST_PUT_OFF_S = 30.0
+MAX_DEFER_S = 30.0
 """Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
 because a peer could announce more records for ever."""
 _BACKGROUND_PATIENCE_S = 30.0
-_SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
+_SHORT_PATIENCE_S, _MAX_RUNNING_DOWNLOADS = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
 _BATCH = 32
 """Downloads between two checks of the room."""
 _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
-_MOST_PROBLEMS = 256
-_MOST_PASSED = 50_000
+_MAX_PROBLEMS = 256
+_MAX_SKIPPED_RECORDS = 50_000
 _TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
@@ -143,7 +143,7 @@ class Fetcher:
         self._network = network
         self._room = room
         self._reach_holder = reach_holder
-        self._records_come_first = partial(caught_up, MOST_PUT_OFF_S)
+        self._records_come_first = partial(caught_up, MAX_DEFER_S)
         self._running: dict[tuple[int, Cid], SharedDownload] = {}
         """By row and id, since a row can pass to another record, and a record to another row."""
         self._passed: set[Cid] = set()
@@ -152,11 +152,11 @@ class Fetcher:
         self._wake = env.store.changes.wakeup(*_TOPICS)
         self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
-        self.from_mailbox: Callable[[Held], Awaitable[bool]] | None = None
+        self.from_mailbox: Callable[[StoredRecord], Awaitable[bool]] | None = None
         """Fetches a content that no peer has, while this machine uses a mailbox."""
         self.through_friend: Callable[[Record], Awaitable[str | None]] | None = None
         """Has a go-between fetch a public content. It gives None, or a problem that may be empty."""
-        self.problems = LRUCache[Cid, str](_MOST_PROBLEMS)
+        self.problems = LRUCache[Cid, str](_MAX_PROBLEMS)
         """The reasons why go-betweens did not bring the contents of these records."""
 
     def _connections(self) -> Sequence[Connection]:
@@ -194,11 +194,11 @@ class Fetcher:
             if begun and not await anext(begun[0][1], False):
                 over, _ = begun.popleft()
                 # The peers' own rounds take over the rows that stay missing.
-                if over.peer or (over.rows and over.pause < MOST_RETRY_S):
-                    pause = min(2 * over.pause, MOST_RETRY_S)
+                if over.peer or (over.rows and over.pause < MAX_RETRY_S):
+                    pause = min(2 * over.pause, MAX_RETRY_S)
                     waiting.append(replace(over, pause=pause, due=clock() + over.pause, is_first=False))
 
-    async def fetch(self, held: Held, timeout_s: float, *, dial: bool = True) -> bool:
+    async def fetch(self, held: StoredRecord, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
 
         Raises:
@@ -212,7 +212,9 @@ class Fetcher:
             return fetching.is_over and fetching.result()
 
     @asynccontextmanager
-    async def following(self, held: Held, *, dial: bool = True) -> AsyncIterator[SharedDownload | None]:
+    async def following(
+        self, held: StoredRecord, *, dial: bool = True
+    ) -> AsyncIterator[SharedDownload | None]:
         """Follow the download of an item's content; None if the content is here.
 
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
@@ -247,7 +249,7 @@ class Fetcher:
     async def stop(self) -> None:
         await self._tasks.stop()
 
-    def _begin(self, held: Held, *, dial: bool) -> SharedDownload | None:
+    def _begin(self, held: StoredRecord, *, dial: bool) -> SharedDownload | None:
         item = held.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
@@ -271,7 +273,7 @@ class Fetcher:
         task.add_done_callback(over)
         return fetching
 
-    async def _run(self, download: ContentDownload, held: Held, size: int, *, dial: bool) -> bool:
+    async def _run(self, download: ContentDownload, held: StoredRecord, size: int, *, dial: bool) -> bool:
         # The ceiling is for the contents of others.
         if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
@@ -335,7 +337,7 @@ class Fetcher:
         peers = [peer for peer in self._connections() if round_.peer in (None, peer)]
         if not round_.is_first and (records := self.withheld.records):
             self.withheld.forget(await read(lambda db: gone_of(db, records)))
-        if len(self._passed) > _MOST_PASSED:
+        if len(self._passed) > _MAX_SKIPPED_RECORDS:
             self._passed.clear()
 
         def wanted(db: sqlite3.Connection, rows: Collection[int]) -> list[MissingContent]:
@@ -349,13 +351,15 @@ class Fetcher:
         if round_.peer or not round_.is_first:
             # Most of these are still nowhere, and one request asks for many.
             asked, rows, round_.rows = rows, [], []
-            for part in parts(asked, MOST_HAVE):
+            for part in parts(asked, MAX_IDS_PER_REQUEST):
                 contents = await read(partial(wanted, rows=part))
                 round_.rows += [] if round_.peer else [content.row for content in contents]
                 rows += [content.row for content in await self._obtainable(contents, peers)]
                 self._is_at_new |= round_.is_first and bool(rows)
                 yield True
-        for part in parts(await read(lambda db: [content.row for content in wanted(db, rows)]), MOST_HAVE):
+        for part in parts(
+            await read(lambda db: [content.row for content in wanted(db, rows)]), MAX_IDS_PER_REQUEST
+        ):
             contents = await read(partial(wanted, rows=part))
             self._is_at_new |= round_.is_first and bool(contents)
             async for _ in self._fetch_listed(contents, peers):
@@ -411,29 +415,31 @@ class Fetcher:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return []
 
-    async def fetch_unasked(self, held: Held) -> None:
+    async def fetch_unasked(self, held: StoredRecord) -> None:
         """Fetch a content that has become available, if it is current, small enough, and has room."""
         is_own = held.record.author == self._env.keys.author
         if held.head and held.shown and (is_own or _size(held.record) <= DOCUMENT_BYTES):
             await self._download([held])
 
-    async def _fits(self, held: Held) -> bool:
+    async def _fits(self, held: StoredRecord) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""
         if (size := _size(held.record)) <= BACKGROUND_BYTES:
             return True
         size += sum(one.download.total for one in self._running.values())
         if held.record.author != self._env.keys.author:
-            return len(self._running) < _MOST_BESIDE and await self._room.has_room(size, _DOCUMENTS_SHARE)
+            return len(self._running) < _MAX_RUNNING_DOWNLOADS and await self._room.has_room(
+                size, _DOCUMENTS_SHARE
+            )
         return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _KEPT_FREE
 
-    async def _download(self, wanted: Sequence[Held]) -> None:
+    async def _download(self, wanted: Sequence[StoredRecord]) -> None:
         slots = asyncio.Semaphore(_AT_ONCE)
 
-        async def one(held: Held) -> None:
+        async def one(held: StoredRecord) -> None:
             async with slots:
                 if not await self._fits(held):
                     return
-                few = len(self._running) < _MOST_BESIDE
+                few = len(self._running) < _MAX_RUNNING_DOWNLOADS
                 patience = _SHORT_PATIENCE_S if few else _BACKGROUND_PATIENCE_S
                 try:
                     await self.fetch(held, patience, dial=False)
@@ -457,7 +463,7 @@ def _size(record: Record) -> int:
     return item.payload.size if isinstance(item, Item) and item.payload is not None else 0
 
 
-def _still_held(db: sqlite3.Connection, listed: Sequence[MissingContent]) -> list[Held]:
+def _still_held(db: sqlite3.Connection, listed: Sequence[MissingContent]) -> list[StoredRecord]:
     """Read records by row and id, without those that were retracted or replaced since they were listed."""
     found = ((get_row(db, content.row), content.id) for content in listed)
     return [

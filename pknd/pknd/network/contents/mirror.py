@@ -32,14 +32,14 @@ from pknd.storage.store.contents.missing import missing_contents, missing_rows
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.rows import parts
 
-_FIRST_SECONDS, _MOST_SECONDS = 1.0, 3600.0
+_FIRST_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
 LARGEST_SHARE = 10
 """A trusted person's content may take a tenth of `max_disk`. So much is free while `has_room` holds."""
 TURN_SECONDS, _TURN_BYTES_A_SECOND = 5.0, 2 * 1024 * 1024
 _FILES_SHARE = 0.7
 """Of the room, up to which a circle's files are fetched. The rest is for its records and texts."""
 _AGAIN_SECONDS = 600.0
-_PAUSE_SECONDS, _MOST_PAUSE_SECONDS = 0.5, 30.0
+_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.5, 30.0
 _PAUSE_FACTOR = 10
 """A plan reads all files of all circles. The pause after it is so many times as long."""
 _STEP_SECONDS = 2.0
@@ -66,13 +66,13 @@ class Retries:
 
     def tried(self, records: Iterable[Cid]) -> None:
         for one in records:
-            pause = min(2 * self._tries[one][1], _MOST_SECONDS) if one in self._tries else _FIRST_SECONDS
+            pause = min(2 * self._tries[one][1], _MAX_RETRY_SECONDS) if one in self._tries else _FIRST_SECONDS
             self._tries[one] = (self._clock() + pause, pause)
 
     def keep_only(self, records: Collection[Cid]) -> None:
         self._tries = {one: known for one, known in self._tries.items() if one in records}
 
-    def hurry(self) -> None:
+    def retry_now(self) -> None:
         """Make all due soon, but keep their pauses: in a large circle peers connect all the time."""
         soon = self._clock() + _FIRST_SECONDS
         self._tries = {one: (min(due, soon), pause) for one, (due, pause) in self._tries.items()}
@@ -111,9 +111,9 @@ class ContentMirror:
         self._wake = env.store.changes.wakeup(*_TOPICS)
         self._helper_wake = env.store.changes.wakeup(*_TOPICS, Topic.MISSING_CONTENTS)
 
-    def hurry(self) -> None:
+    def retry_now(self) -> None:
         """Try again soon the contents that no peer had, or that did not fit."""
-        self._retries.hurry()
+        self._retries.retry_now()
         self._wake.set()
         self._helper_wake.set()
 
@@ -137,7 +137,7 @@ class ContentMirror:
             if one.peer.author in self._people.view.neighbours
         }
         if self._settings is not self._config.config or near.difference(self._neighbours):
-            self._retries.hurry()
+            self._retries.retry_now()
         self._settings, self._neighbours = self._config.config, WeakSet(near)
         plan, of_trusted = await self._plan(), await self._missing_of_trusted()
         # The fetcher brings these, in larger steps.
@@ -169,7 +169,7 @@ class ContentMirror:
         plan = await env.store.read(
             lambda db: plan_mirror(db, view, env.keys.device, helper=helper, now=env.now())
         )
-        self._pause = min(max(_PAUSE_SECONDS, _PAUSE_FACTOR * (env.monotonic() - began)), _MOST_PAUSE_SECONDS)
+        self._pause = min(max(_PAUSE_SECONDS, _PAUSE_FACTOR * (env.monotonic() - began)), _MAX_PAUSE_SECONDS)
         self._needed_since = {one.id: self._needed_since.get(one.id, began) for _, one in plan.files}
         return plan
 

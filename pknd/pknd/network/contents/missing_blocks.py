@@ -26,7 +26,7 @@ from pknd.storage.store.errors import NothingStays
 
 WINDOW = 256
 """Blocks that are looked for at a time: one `have` message."""
-_MOST_LOOKS = 5
+_MAX_RESCANS = 5
 """A fetch ends when received blocks were gone again so many times: the disk does not keep them."""
 _ANEW_S = 0.125
 """Pause before all blocks are looked for again. It doubles each time."""
@@ -142,7 +142,7 @@ class MissingBlocks:
 
     def _look_anew(self) -> None:
         self._looks += 1
-        if self._looks > _MOST_LOOKS:
+        if self._looks > _MAX_RESCANS:
             raise NothingStays(self._env.store.path)
 
     async def _pass_over(self, unseen: Sequence[WantedBlock]) -> None:

@@ -40,7 +40,7 @@ def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
         size = stored_size(payload.size, sealed=payload.key is not None)
         if size > m.SMALL_BLOCK_BYTES:
             continue
-        if total + size > m.MOST_RECORD_BYTES or len(part) == m.MOST_HAVE:
+        if total + size > m.MAX_RECORD_BYTES or len(part) == m.MAX_IDS_PER_REQUEST:
             yield part
             part, total = [], 0
         part.append(SmallContent(record, payload.cid, size))
@@ -50,7 +50,10 @@ def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
 
 
 async def lacked_by_all(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
-    """Pick those of up to `MOST_HAVE` blocks that no peer offers. A silent peer is taken off the list."""
+    """Pick those of up to `MAX_IDS_PER_REQUEST` blocks that no peer offers.
+
+    A silent peer is taken off the list.
+    """
     have = m.Have(tuple(cids))
 
     async def offers(peer: Connection) -> Iterable[Cid]:

@@ -16,7 +16,7 @@ from pknd.storage.store.rows import select_in
 ROUNDS = 3
 """Answers "I do not have the text" from the signing device until its summary counts less. A single answer may
 be an accident, such as a file that is being replaced."""
-MOST_NOTED = 10_000
+MAX_TRACKED_RECORDS = 10_000
 _STALE_S = 3600.0
 """Age at which an entry may make room for a new one. Without it, more texts than fit would push each other
 out before any of them was counted often enough."""
@@ -62,7 +62,7 @@ class WithheldTexts:
 
     def _note(self, record: Cid, noted: _Noted) -> None:
         before = self._noted.get(record)
-        if before is None and len(self._noted) >= MOST_NOTED:
+        if before is None and len(self._noted) >= MAX_TRACKED_RECORDS:
             oldest = next(iter(self._noted))
             # A contradicted record is noted only once, since it is not requested again.
             if noted.rounds < ROUNDS and noted.at < self._noted[oldest].at + _STALE_S:

@@ -21,12 +21,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records import deliveries
-from pknd.storage.store.records.deliveries import PUBLIC, Holding, Stage, Waiting
+from pknd.storage.store.records.deliveries import PUBLIC, Holding, PendingDelivery, Stage
 from pknd.storage.store.rows import parts
 
 _GATHER_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
-_FIRST_SECONDS, _MOST_SECONDS = 0.5, 600.0
+_FIRST_SECONDS, _MAX_RETRY_SECONDS = 0.5, 600.0
 _SECONDS_A_RECORD = 0.002
 """Pause after a round, so that the questions do not slow down an import of thousands."""
 _REPLY_SECONDS = 10.0
@@ -71,7 +71,7 @@ class Receipts:
             self._unconfirmed.pop(connection, None)
             await tasks.stop()
 
-    def hurry(self, only: Connection | None = None) -> None:
+    def retry_now(self, only: Connection | None = None) -> None:
         """Ask again soon, as when a peer fetches a content."""
         for connection, wakeup in self._wakeups.items():
             if only in (None, connection):
@@ -108,13 +108,13 @@ class Receipts:
                 self._unconfirmed[connection] = asked, self._now()
             await asyncio.sleep(asked * _SECONDS_A_RECORD)
             is_woken = await wakeup.wait(pause if asked else None)
-            pause = _FIRST_SECONDS if is_woken else min(2 * pause, _MOST_SECONDS)
+            pause = _FIRST_SECONDS if is_woken else min(2 * pause, _MAX_RETRY_SECONDS)
 
     async def _ask(self, connection: Connection) -> int:
         """Ask for the receipts that a peer could give, and return their number."""
         view, peer = self._people.view, connection.peer.author
 
-        def listed(db: sqlite3.Connection) -> tuple[list[Waiting], list[Waiting]]:
+        def listed(db: sqlite3.Connection) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
             audiences = deliveries.waiting_audiences(db)
             shared = [one for one in audiences if peer == view.me or peer in recipients(view, one)]
             public = deliveries.waiting_in_public(db) if PUBLIC in shared else []
@@ -122,10 +122,10 @@ class Receipts:
 
         waiting, public = await self._store.read(listed) if peer in view.neighbours else ([], [])
         try:
-            for part in parts(waiting, m.MOST_HAVE):
+            for part in parts(waiting, m.MAX_IDS_PER_REQUEST):
                 await self._note(part, await self._receipts(connection, part), is_own=peer == view.me)
             # `arrived` is for sealed records only.
-            for part in parts(public, m.MOST_HAVE):
+            for part in parts(public, m.MAX_IDS_PER_REQUEST):
                 await self._note(part, await self._probe(connection, part), is_own=peer == view.me)
         except (ConnectionClosed, TimeoutError):
             pass  # The next round asks again.
@@ -133,7 +133,7 @@ class Receipts:
             log.failure("receipts.not_noted", error)
         return len(waiting) + len(public)
 
-    async def _note(self, asked: Sequence[Waiting], receipts: bytes, *, is_own: bool) -> None:
+    async def _note(self, asked: Sequence[PendingDelivery], receipts: bytes, *, is_own: bool) -> None:
         delivered, copied = [], []
         for record, receipt in zip(asked, receipts, strict=False):
             if receipt == (m.Receipt.DELIVERED if is_own else m.Receipt.HELD):
@@ -145,21 +145,23 @@ class Receipts:
         if copied:
             await self._store.write(partial(deliveries.note_on_own_devices, sealed=copied))
 
-    async def _receipts(self, connection: Connection, asked: Sequence[Waiting]) -> bytes:
+    async def _receipts(self, connection: Connection, asked: Sequence[PendingDelivery]) -> bytes:
         request = m.Arrived(tuple(record.sealed for record in asked))
         reply = await connection.request(request, timeout_s=_REPLY_SECONDS)
         return reply.held if isinstance(reply, m.Holds) else await self._probe(connection, asked)
 
-    async def _probe(self, connection: Connection, asked: Sequence[Waiting]) -> bytes:
+    async def _probe(self, connection: Connection, asked: Sequence[PendingDelivery]) -> bytes:
         """Find out what a release before 0.5 holds: it names its blocks, and gives its records back."""
         # Such a device of the user can tell no more than that it has a copy.
         is_own = connection.peer.author == self._people.view.me
         open_ = [record for record in asked if not is_own or record.stage == Stage.LOCAL]
         blocks = await self._store.read(
-            lambda db: {one.sealed: deliveries.last_blocks(db, one.row, m.MOST_HAVE) for one in open_}
+            lambda db: {
+                one.sealed: deliveries.last_blocks(db, one.row, m.MAX_IDS_PER_REQUEST) for one in open_
+            }
         )
         held: set[bytes] = set()
-        for part in parts([cid for cids in blocks.values() for cid in cids], m.MOST_HAVE):
+        for part in parts([cid for cids in blocks.values() for cid in cids], m.MAX_IDS_PER_REQUEST):
             reply = await connection.request(m.Have(tuple(part)), timeout_s=_REPLY_SECONDS)
             if isinstance(reply, m.Holds):
                 held.update(cid for cid, is_held in zip(part, reply.held, strict=False) if is_held)

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, Protocol
 
-from pkn_protocol.channel.messages import MOST_HAVE
+from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.control.deliveries import (
     LOCAL,
     MAILBOX,
@@ -152,7 +152,7 @@ class Deliveries:
     async def checked(self) -> tuple[Undelivered, ...]:
         """Count what waits, after asking the connected readers if one request can do that."""
         sizes = (_size(one) for one in await self.undelivered() if one.online)
-        if 0 < sum(sizes) <= MOST_HAVE:
+        if 0 < sum(sizes) <= MAX_IDS_PER_REQUEST:
             await self._receipts.ask_all(_ASKING_SECONDS)
         return await self.undelivered()
 

@@ -30,9 +30,9 @@ from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import state_is_back
 
-MOST_STATE_BYTES = 64 * 1024 * 1024
+MAX_STATE_BYTES = 64 * 1024 * 1024
 """Of one batch: the state of a person who knows some 50,000 people."""
-_LEAST_RECORD_BYTES = 128
+_MIN_RECORD_BYTES = 128
 """Two keys and a signature. A batch of tiny blocks would take many times its size in memory."""
 
 
@@ -120,11 +120,11 @@ class StateExchange:
         if connection.peer.author != self._env.keys.author:
             return
         sibling = self._siblings.setdefault(connection, _Sibling())
-        if any(len(block) < _LEAST_RECORD_BYTES for block in message.blocks):
+        if any(len(block) < _MIN_RECORD_BYTES for block in message.blocks):
             raise ChannelError(CloseCode.BAD_RECORD, "a block is too short to be a record")
         sibling.batch += message.blocks
         sibling.batch_bytes += sum(map(len, message.blocks))
-        if sibling.batch_bytes > MOST_STATE_BYTES:
+        if sibling.batch_bytes > MAX_STATE_BYTES:
             raise ChannelError(CloseCode.OVER_BUDGET, "the own state is too large")
         if message.more:
             return
@@ -190,7 +190,7 @@ def _messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:
     part: list[bytes] = []
     size = 0
     for block in blocks:
-        if len(part) == m.MOST_FETCHED or size + len(block) > m.MOST_RECORD_BYTES:
+        if len(part) == m.MAX_FETCHED_RECORDS or size + len(block) > m.MAX_RECORD_BYTES:
             yield m.Own(tuple(part), more=True)
             part, size = [], 0
         part.append(block)

@@ -14,7 +14,7 @@ from pkn_protocol.invitations.devices import Consent, write_admission
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recovery import MOST_READERS
+from pkn_protocol.records.recovery import MAX_READERS
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from pknd.network.devices.exchange import StateExchange
@@ -28,9 +28,9 @@ from pknd.storage.store.records.lookup import current
 from pknd.storage.store.social.people import device_block, devices_of
 
 DEFAULT_MINUTES = 60
-MOST_MINUTES = 7 * 24 * 60
+MAX_MINUTES = 7 * 24 * 60
 """The holder of such an invitation becomes the user, so it must not lie around."""
-MOST_DEVICES = MOST_READERS - 1
+MAX_DEVICES = MAX_READERS - 1
 
 
 class DeviceInvitations:
@@ -57,16 +57,16 @@ class DeviceInvitations:
             DomainError: the recovery words are needed or wrong, or a limit is exceeded.
         """
         env, minutes = self._env, DEFAULT_MINUTES if request.minutes is None else request.minutes
-        if not 1 <= minutes <= MOST_MINUTES:
+        if not 1 <= minutes <= MAX_MINUTES:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 "an invitation for a device lasts from a minute to a week",
                 "choose another time",
             )
-        if len(await env.store.read(lambda db: devices_of(db, env.keys.author))) >= MOST_DEVICES:
+        if len(await env.store.read(lambda db: devices_of(db, env.keys.author))) >= MAX_DEVICES:
             raise DomainError(
                 ErrorCode.TOO_MANY,
-                f"you already have {MOST_DEVICES} devices, the maximum",
+                f"you already have {MAX_DEVICES} devices, the maximum",
                 "remove one of them",
             )
         key = await self._author_key(request.words)

@@ -50,7 +50,7 @@ _TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
 _FIRST_LOOK_MS = 600_000
 """The device that added a feed has this long to bring its entries."""
-_LEAST_EVERY_MS = 300_000
+_MIN_FEED_INTERVAL_MS = 300_000
 
 
 @value_class
@@ -354,7 +354,7 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
         url=url,
         title=f.text("title", _TEXT_BYTES, least=0),
         tags=tuple(checked_text(tag, "tags", _TEXT_BYTES, 0) for tag in tags),
-        every=f.optional_integer("every", _LEAST_EVERY_MS, _LATEST),
+        every=f.optional_integer("every", _MIN_FEED_INTERVAL_MS, _LATEST),
         added=added,
     )
     (put_feed if held else follow_feed)(db, feed)

@@ -35,7 +35,7 @@ from pknd.storage.store.social.invitations import (
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.teams import known_circle
 
-MOST_JOINS = 32
+MAX_PENDING_JOINS = 32
 """Invitations that are tried or ended. Each is dialled again and again."""
 FIRST_ROUND_SECONDS = 15.0
 """The user waits for the first try for so long."""
@@ -80,10 +80,10 @@ class Joins:
         def work(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
             waiting = [one.text for one in saved_invitations(db, own=False) if one.joined is None]
-            if text not in waiting and len(waiting) >= MOST_JOINS:
+            if text not in waiting and len(waiting) >= MAX_PENDING_JOINS:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"{MOST_JOINS} invitations are waiting already, the maximum",
+                    f"{MAX_PENDING_JOINS} invitations are waiting already, the maximum",
                     Notice("give some of them up", NextStep(Step.LIST_JOINS)),
                 )
             if is_offer:

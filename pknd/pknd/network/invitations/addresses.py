@@ -12,11 +12,11 @@ from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
 from pknd.base import log
 from pknd.network.peers.mdns import interface_addresses, interface_addresses_6
 
-_MOST_NAME_CHARS = 34
+_MAX_NAME_CHARS = 34
 """A team's link has room for no longer name."""
 _RESOLVE_SECONDS = 5.0
-_MOST_IPV4 = 3
-_MOST_IPV6 = 2
+_MAX_IPV4_ADDRESSES = 3
+_MAX_IPV6_ADDRESSES = 2
 _OFTEN_VIRTUAL = ipaddress.ip_network("172.16.0.0/12")
 """Containers and virtual machines use these addresses, homes seldom."""
 
@@ -41,11 +41,11 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     ipv4 = [ip for ip in usable if ip.version == 4]
     ipv4.sort(key=lambda ip: (ip in _OFTEN_VIRTUAL, ip.is_link_local))
     ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
-    return tuple(Address(str(ip), port) for ip in (*ipv4[:_MOST_IPV4], *ipv6[:_MOST_IPV6]))
+    return tuple(Address(str(ip), port) for ip in (*ipv4[:_MAX_IPV4_ADDRESSES], *ipv6[:_MAX_IPV6_ADDRESSES]))
 
 
 def is_too_long(address: Address) -> bool:
-    return len(address.host) > _MOST_NAME_CHARS and not is_ipv6(address.host)
+    return len(address.host) > _MAX_NAME_CHARS and not is_ipv6(address.host)
 
 
 async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:

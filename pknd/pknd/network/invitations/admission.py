@@ -143,14 +143,16 @@ class PersonAdmission:
         return b""
 
 
-async def trust_by_invitation(people: People, author: AuthorId, petname: str | None, along: Spend) -> None:
-    """Trust a person, under the petname if it is free, and do `along` in the same transaction."""
+async def trust_by_invitation(
+    people: People, author: AuthorId, petname: str | None, in_transaction: Spend
+) -> None:
+    """Trust a person, under the petname if it is free, and do `in_transaction` in the same transaction."""
     try:
-        await people.trust(did_key(author), petname=petname, along=along)
+        await people.trust(did_key(author), petname=petname, in_transaction=in_transaction)
     except DomainError:
         if petname is None:
             raise
-        await people.trust(did_key(author), petname=None, along=along)
+        await people.trust(did_key(author), petname=None, in_transaction=in_transaction)
 
 
 def _proved(db: sqlite3.Connection, transcript: bytes, message: m.Join) -> SavedInvitation | None:

@@ -16,7 +16,7 @@ from pkn_protocol.invitations.links import (
     write_referral,
     write_welcome,
 )
-from pkn_protocol.invitations.text import MOST_READ, read_invitation
+from pkn_protocol.invitations.text import MAX_READ, read_invitation
 from pkn_protocol.reach.addresses import may_follow
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
@@ -179,7 +179,7 @@ def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> byte
     if note is None or not is_enclosure(note.record) or note.record.author != copy.author:
         return None
     try:
-        return read_invitation(read_text(db, env.store.files, note, most=MOST_READ) or "").pin
+        return read_invitation(read_text(db, env.store.files, note, most=MAX_READ) or "").pin
     except BadInvitation:
         return None
 

@@ -15,8 +15,8 @@ from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import (
+    MAX_ADDRESSES,
     MINUTE_MS,
-    MOST_ADDRESSES,
     REMEMBERED_MS,
     Address,
     Invitation,
@@ -52,7 +52,7 @@ from pknd.network.invitations.reaching import (
     is_at,
 )
 from pknd.network.peers.dial_outcome import ADVICE
-from pknd.network.peers.lookout import Lookout
+from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import PeerDirectory, join_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
@@ -70,7 +70,7 @@ from pknd.storage.store.social.mailboxes import saved_mailboxes
 
 ANSWER_SECONDS = 20.0
 FIRST_PAUSE_SECONDS = 2.0
-MOST_PAUSE_SECONDS = 300.0
+MAX_BACKOFF_SECONDS = 300.0
 CLOCKS_DIFFER_MS = 10 * MINUTE_MS
 """The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
 EXPIRED = "this invitation has expired"
@@ -147,13 +147,13 @@ class Attempt:
     """Other hosts that have answered. They are asked again at `ask_again`, however often pkn dials."""
     ask_again: float = 0.0
 
-    def hurry(self, now: float) -> None:
+    def retry_now(self, now: float) -> None:
         """Try again as soon as possible."""
         self.due, self.ask_again, self.again = now, now, True
 
     @property
     def pause(self) -> float:
-        return min(MOST_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2.0 ** min(self.failures, 16))
+        return min(MAX_BACKOFF_SECONDS, FIRST_PAUSE_SECONDS * 2.0 ** min(self.failures, 16))
 
     @property
     def is_unanswered(self) -> bool:
@@ -182,7 +182,7 @@ class Joining:
         changes: ChangeExchange,
         acceptances: Mapping[Kind, Acceptance],
         directory: PeerDirectory,
-        lookout: Lookout,
+        discovery_timer: DiscoveryTimer,
     ) -> None:
         self._env = env
         self._people = people
@@ -191,7 +191,7 @@ class Joining:
         self._changes = changes
         self._acceptances = acceptances
         self._directory = directory
-        self._lookout = lookout
+        self._discovery_timer = discovery_timer
         self.attempts: dict[int, Attempt] = {}
         self._wake = Wakeup()
 
@@ -201,8 +201,8 @@ class Joining:
         if attempt is None or attempt.is_over:
             attempt = self.attempts[saved.number] = Attempt(saved, saved.content, 0)
         attempt.saved = saved
-        attempt.hurry(self._env.monotonic())
-        self._lookout.renew()
+        attempt.retry_now(self._env.monotonic())
+        self._discovery_timer.renew()
         attempt.round_over.clear()
         self._wake.set()
         return attempt
@@ -235,16 +235,16 @@ class Joining:
             own = attempt.trying and connection.outbound
             may_admit = attempt.content.kind is Kind.CIRCLE or attempt.content.is_by(connection.peer.author)
             if may_admit and not own and not attempt.is_over:
-                attempt.hurry(self._env.monotonic())
+                attempt.retry_now(self._env.monotonic())
                 self._wake.set()
 
     def retry_all(self) -> None:
         """Try all again, after the network has changed."""
         for attempt in self.attempts.values():
-            attempt.hurry(self._env.monotonic())
+            attempt.retry_now(self._env.monotonic())
         self._wake.set()
 
-    def hurry(self) -> None:
+    def retry_unanswered(self) -> None:
         """Dial again for the open invitations that the network has held up."""
         for attempt in self.open_attempts():
             if attempt.is_unanswered and not attempt.trying:
@@ -272,7 +272,7 @@ class Joining:
                         attempt.trying, attempt.again = True, False
                         tasks.create_task(self._round(attempt))
                 pauses = [attempt.due - now for attempt in waiting if not attempt.trying]
-                await self._wake.wait(min(pauses, default=MOST_PAUSE_SECONDS))
+                await self._wake.wait(min(pauses, default=MAX_BACKOFF_SECONDS))
 
     async def _round(self, attempt: Attempt) -> None:
         try:
@@ -418,7 +418,7 @@ class Joining:
                 isinstance(reply, m.Joined)
                 and (admins := referred_to(content, connection, reply)) is not None
             ):
-                attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
+                attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MAX_ADDRESSES]
                 problem = "pkn there cannot admit you now, and no other admin was reached"
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
                     problem = "you were a member before, so an admin must add you; your request is sent"

@@ -28,7 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local, shorten_addresses
 from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.peers.lookout import Lookout
+from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.membership import find_own_circle, stored_membership
@@ -50,10 +50,10 @@ from pknd.storage.store.social.invitations import (
 )
 
 DEFAULT_MINUTES = 7 * 24 * 60
-MOST_MINUTES = 366 * 24 * 60
+MAX_MINUTES = 366 * 24 * 60
 _ADMINS_FIRST = 2
 """Other admins whose addresses go into an invitation before the further ones of this machine."""
-MOST_SAVED = 256
+MAX_SAVED_INVITATIONS = 256
 """Invitations, used and expired ones included. Each guest's proof is compared with all."""
 
 
@@ -68,7 +68,7 @@ class InvitationDesk:
         introducers: Introducers,
         mapper: PortMapper,
         compare: Callable[[str], Awaitable[object]],
-        lookout: Lookout,
+        discovery_timer: DiscoveryTimer,
     ) -> None:
         self._env = env
         self._people = people
@@ -76,7 +76,7 @@ class InvitationDesk:
         self._introducers = introducers
         self._mapper = mapper
         self._compare = compare
-        self._lookout = lookout
+        self._discovery_timer = discovery_timer
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
         """Make an invitation.
@@ -85,7 +85,7 @@ class InvitationDesk:
             DomainError: it would last too long, a name or address is none, or there are too many.
         """
         minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
-        if not 1 <= minutes <= MOST_MINUTES:
+        if not 1 <= minutes <= MAX_MINUTES:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
             )
@@ -157,10 +157,10 @@ class InvitationDesk:
 
         def work(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
-            if len(saved_invitations(db, own=True)) >= MOST_SAVED:
+            if len(saved_invitations(db, own=True)) >= MAX_SAVED_INVITATIONS:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"you already have {MOST_SAVED} invitations, the maximum",
+                    f"you already have {MAX_SAVED_INVITATIONS} invitations, the maximum",
                     Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
                 )
             saved = save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
@@ -176,7 +176,7 @@ class InvitationDesk:
         if records:
             await self._people.circles_changed(records)
         await self._env.store.pause.allow(f"invitation {made.number}")
-        self._lookout.renew()
+        self._discovery_timer.renew()
         return made
 
     async def invitations(self) -> shapes.Invitations:

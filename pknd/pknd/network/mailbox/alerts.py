@@ -12,10 +12,10 @@ from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.mailbox.moving import has_notice
 from pkn_protocol.mailbox.writing import KEPT_MS
 from pkn_protocol.teams.team import Team
-from pknd.network.mailbox.box import MOST_SHOWN, Mailbox
-from pknd.network.mailbox.findings import Findings
+from pknd.network.mailbox.box import MAX_LISTED, Mailbox
 from pknd.network.mailbox.places.place import Failure
 from pknd.network.mailbox.state import MailboxState
+from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.social.trust.view import PeopleView
 
 SILENT_MS = 3 * DAY_MS
@@ -36,7 +36,7 @@ def mailbox_alerts(
     silence = now - max(state.last_receipt or 0, box.saved.since)
     saved, team = box.saved, box.team
     details = Notice("", NextStep(Step.SHOW_MAILBOX, {"circle": state.name}))
-    if guests := list(box.guests.values())[:MOST_SHOWN]:
+    if guests := list(box.guests.values())[:MAX_LISTED]:
         names = ", ".join(f"“{one.name}”" for one in guests)
         yield Alert(
             "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
@@ -131,7 +131,7 @@ def mailbox_alerts(
         )
 
 
-def _leftovers(found: Findings, mailbox: str, view: PeopleView, now: int) -> Iterator[Alert]:
+def _leftovers(found: MailboxStatus, mailbox: str, view: PeopleView, now: int) -> Iterator[Alert]:
     """Yield the alerts about the packs of former members and removed devices."""
     if people := found.locked_by - view.blocked:
         text = f"{view.listed(people)} left work in {mailbox} under a key that this computer lacks"
@@ -160,4 +160,4 @@ def _turned_away(box: Mailbox, team: Team, now: int) -> list[str]:
         for one in box.entries
         if one.name in refused and isinstance(one.message, Knock) and one.cover
         if one.cover.author not in team.people and team.link_state(one.cover.secret, 0) is JoinState.SUSPENDED
-    ][:MOST_SHOWN]
+    ][:MAX_LISTED]

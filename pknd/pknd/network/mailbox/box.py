@@ -14,7 +14,14 @@ from pkn_protocol.control.circle_work import Contribution
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, Entry, Status, is_within
+from pkn_protocol.mailbox.catalogue import (
+    HOUR_MS,
+    REPOST_MS,
+    Catalogue,
+    CatalogueEntry,
+    FileStatus,
+    is_within,
+)
 from pkn_protocol.mailbox.moving import followers, is_confirmed, is_left, updated_devices
 from pkn_protocol.mailbox.receipts import has_lost_letter
 from pkn_protocol.mailbox.writing import UNREAD_MS
@@ -24,22 +31,22 @@ from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.entries import read_entries
-from pknd.network.mailbox.findings import Findings, read_findings, save_findings
 from pknd.network.mailbox.large_files import fetch_parts, sealed_in
 from pknd.network.mailbox.letters import LetterReader, Opened
+from pknd.network.mailbox.local_state import carried_teams, read_stamp
 from pknd.network.mailbox.places.addresses import open_place, server_of
 from pknd.network.mailbox.places.place import Failure, Place, PlaceError, denied
 from pknd.network.mailbox.rounds import Rounds
 from pknd.network.mailbox.seats import find_team, knock, take_part
-from pknd.network.mailbox.standpoints import carried_teams, read_stamp
-from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
 from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.stored_status import MailboxStatus, read_status, save_status
 from pknd.social.circles.confirmations import pending_removals
 from pknd.social.circles.work_report import unread_work
 from pknd.storage.keys.logins import Login, keep_login, read_login
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import note_posted, undelivered_ids
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
 from pknd.storage.store.social.people import device_block
@@ -49,9 +56,9 @@ FLUSH_SECONDS = 10.0
 """A command waits so long for its round."""
 _GATHER_SECONDS = 0.5
 """Records that are written in a row share a pack."""
-_MOST_REFUSALS, _REFUSED_MS = 2, 6 * HOUR_MS
+_MAX_FAILED_LOGINS, _REFUSED_MS = 2, 6 * HOUR_MS
 """Failed logins before a pause, and its length. A company locks an account after three to ten."""
-MOST_SHOWN = 20
+MAX_LISTED = 20
 
 
 class Mailbox:
@@ -59,14 +66,14 @@ class Mailbox:
 
     def __init__(
         self,
-        around: Surroundings,
+        around: MailboxDependencies,
         saved: SavedMailbox,
         boxes: Collection[Mailbox],
         place: Place | None = None,
     ) -> None:
         self._around, self._env, self._place = around, around.env, place
         self.saved, self._boxes = saved, boxes
-        self.found, self._stored = Findings(), Findings()
+        self.found, self._stored = MailboxStatus(), MailboxStatus()
         self.server = server_of(saved.address)
         self.login: Login | None = None
         self._listing = asyncio.Lock()
@@ -74,7 +81,7 @@ class Mailbox:
         self._last_round: int | None = None
         self._opened: tuple[Storage, Rounds] | None = None
         self._wake = self._env.store.changes.wakeup(Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE)
-        self._hurried = asyncio.Event()
+        self._is_retry_requested = asyncio.Event()
         self._next_round = asyncio.Event()
         self._lock = asyncio.Lock()
         self._planned: tuple[object, int] = (None, 0)
@@ -93,7 +100,7 @@ class Mailbox:
         return self._lock.locked() and not self.saved.problem
 
     @property
-    def entries(self) -> Collection[Entry]:
+    def entries(self) -> Collection[CatalogueEntry]:
         return self._opened[0].entries if self._opened else ()
 
     @property
@@ -102,7 +109,7 @@ class Mailbox:
         return {person: one for person, one in found.items() if person not in blocked}
 
     @property
-    def unreadable(self) -> list[Entry]:
+    def unreadable(self) -> list[CatalogueEntry]:
         return self._opened[0].unreadable() if self._opened else []
 
     @property
@@ -169,11 +176,11 @@ class Mailbox:
         waits = (saved.left_at and saved.refusals) or any(
             is_within(one.refused_at, _REFUSED_MS, now) for one in shared
         )
-        return sum(one.refusals for one in shared) >= _MOST_REFUSALS and bool(waits)
+        return sum(one.refusals for one in shared) >= _MAX_FAILED_LOGINS and bool(waits)
 
     async def recall(self) -> None:
         """Read the stored findings and the login, before any mailbox has a round."""
-        self._stored = await self._env.store.read(partial(read_findings, mailbox=self.saved.number))
+        self._stored = await self._env.store.read(partial(read_status, mailbox=self.saved.number))
         self.found = replace(self._stored)
         with suppress(DomainError):  # The first round reports it.
             self.login = await asyncio.to_thread(read_login, self._around.keys_folder, self.saved.address)
@@ -186,7 +193,7 @@ class Mailbox:
                 await self._place.close()
             self.login, self._place, self._opened = login, None, None
             await self._change(replace(self.saved, refusals=0))
-        self.hurry()
+        self.retry_now()
 
     async def unread_work(self) -> list[Contribution]:
         view, teams, number = self._around.people.view, self.teams, self.saved.number
@@ -200,19 +207,19 @@ class Mailbox:
     def carries(self, circle: str | None) -> bool:
         return any(one.id == circle for one in self.teams)
 
-    def hurry(self) -> None:
-        self._hurried.set()
+    def retry_now(self) -> None:
+        self._is_retry_requested.set()
         self._wake.set()
 
     async def flush(self) -> None:
-        self.hurry()
+        self.retry_now()
         await _wait(self._next_round, FLUSH_SECONDS)
 
     async def run(self) -> None:
         """Run rounds until the mailbox has ended, or the guest is refused."""
         while True:
             this_round, self._next_round = self._next_round, asyncio.Event()
-            self._hurried.clear()
+            self._is_retry_requested.clear()
             stamp = await self._stamp()
             try:
                 async with self._lock:
@@ -249,7 +256,7 @@ class Mailbox:
             replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
         )
         await self.unmark()
-        self.hurry()
+        self.retry_now()
 
     async def unmark(self) -> None:
         """Take back the marks "put into the mailbox"."""
@@ -257,7 +264,7 @@ class Mailbox:
             if waiting := await self._env.store.read(partial(undelivered_ids, circle=circle)):
                 await self._env.store.write(partial(note_posted, sealed=waiting, is_posted=False))
 
-    async def fetch(self, held: Held) -> bool:
+    async def fetch(self, held: StoredRecord) -> bool:
         """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
         try:
             if self._opened and not (self.saved.refusals or self._is_locked_out):
@@ -324,9 +331,9 @@ class Mailbox:
             f'"{held.record.body.title}" {reasons[cid]}'
             for team in self.teams
             if (reasons := self.held_back(team.id))
-            for cid in sorted(undelivered_ids(db, team.id) & reasons.keys())[:MOST_SHOWN]
+            for cid in sorted(undelivered_ids(db, team.id) & reasons.keys())[:MAX_LISTED]
             if (held := sealed_in(db, cid)) and isinstance(held.record.body, Item)
-        )[:MOST_SHOWN]
+        )[:MAX_LISTED]
 
     async def _rest(self, stamp: object) -> None:
         """Wait a minute, or until the team has something new or work is due."""
@@ -334,8 +341,8 @@ class Mailbox:
         due = None if self.saved.problem or not self._opened else self.waits_until or self._opened[1].again_at
         seconds = ROUND_SECONDS if due is None else min(ROUND_SECONDS, max(due - env.now(), 100) / 1000)
         until = env.monotonic() + seconds
-        while not self._hurried.is_set() and await self._wake.wait(until - env.monotonic()):
-            await _wait(self._hurried, _GATHER_SECONDS)
+        while not self._is_retry_requested.is_set() and await self._wake.wait(until - env.monotonic()):
+            await _wait(self._is_retry_requested, _GATHER_SECONDS)
             if env.monotonic() >= until or await self._stamp() != stamp:
                 return
 
@@ -365,7 +372,7 @@ class Mailbox:
                 True,
             )
         if (found := replace(self.found)) != self._stored:
-            await self._env.store.write(partial(save_findings, mailbox=self.saved.number, found=found))
+            await self._env.store.write(partial(save_status, mailbox=self.saved.number, found=found))
             self._stored = found
         await self._note_health(problem)
         await self._note_move()
@@ -428,12 +435,12 @@ class Mailbox:
         await rounds.run(teams, self.saved, began=began, is_left=self.is_left)
         if not teams[0].mailbox:
             return False
-        retries = any(one.failed and one.status is not Status.RUINED for one in storage.entries)
+        retries = any(one.failed and one.status is not FileStatus.RUINED for one in storage.entries)
         if not (rounds.again_at or storage.catalogue.changed or retries):
             self._planned = stamp, began
         return True
 
-    async def _log_in(self, storage: Storage) -> list[Entry]:
+    async def _log_in(self, storage: Storage) -> list[CatalogueEntry]:
         """List the place, which alone judges a password: a server may refuse an upload in the same words."""
         async with self._account[0]._listing:
             if self._is_locked_out:

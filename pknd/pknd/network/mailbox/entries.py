@@ -10,14 +10,14 @@ from dataclasses import astuple
 import cbor2
 
 from pkn_protocol.mailbox.bodies import read_message, write_message
-from pkn_protocol.mailbox.catalogue import Contents, Entry, Status
-from pkn_protocol.mailbox.files import Cover, Kind, Lock
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, Contents, FileStatus
+from pkn_protocol.mailbox.files import Cover, FileKind, Lock
 from pknd.storage.store.social.mailboxes import saved_entries
 
 _PLAIN = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
 
 
-def encode_entry(entry: Entry) -> bytes:
+def encode_entry(entry: CatalogueEntry) -> bytes:
     contents = entry.contents
     bare = list(contents.records - contents.filled)
     return cbor2.dumps(
@@ -40,7 +40,7 @@ def encode_entry(entry: Entry) -> bytes:
     )
 
 
-def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[Entry]:
+def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[CatalogueEntry]:
     found = []
     for name, data in saved_entries(db, mailbox):
         # The file of a damaged entry is fetched again.
@@ -49,18 +49,18 @@ def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[Entry]:
     return found
 
 
-def _decode_entry(name: str, data: bytes) -> Entry:
+def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
     kind, status, plain, lock, cover, message, (epoch, bare, filled, gone, erased, parts) = cbor2.loads(data)
     if cover:
         secret, author, device, time, heads, replaces, digest = cover
         cover = Cover(secret, author, device, time, tuple(heads), tuple(replaces), digest)
-    return Entry(
+    return CatalogueEntry(
         name,
-        Kind(kind),
-        status=Status(status),
+        FileKind(kind),
+        status=FileStatus(status),
         lock=lock and Lock(lock[0], tuple(lock[1])),
         cover=cover,
-        message=message and read_message(Kind(kind), cover, [message]),
+        message=message and read_message(FileKind(kind), cover, [message]),
         contents=Contents(epoch, frozenset(bare + filled), frozenset(filled), gone, erased, tuple(parts)),
         **dict(zip(_PLAIN, plain, strict=True)),
     )

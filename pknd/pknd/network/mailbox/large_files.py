@@ -7,8 +7,8 @@ import sqlite3
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.mailbox.catalogue import Entry, Status
-from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
+from pkn_protocol.mailbox.files import FileKind
 from pkn_protocol.mailbox.parts import PART_BLOCKS, open_part, part_names, seal_part
 from pkn_protocol.mailbox.shelf import Shelf
 from pkn_protocol.records.car import Section
@@ -17,15 +17,15 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import decode_manifest, stored_size
 from pkn_protocol.records.walk import PayloadWalk
 from pknd.network.contents.awaited_contents import AwaitedContents
-from pknd.network.mailbox.standpoints import payload_of
+from pknd.network.mailbox.local_state import payload_of
 from pknd.network.mailbox.storage import Storage
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 
 
-def sealed_in(db: sqlite3.Connection, sealed: Cid) -> Held | None:
+def sealed_in(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
     row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
     return get_row(db, row[0]) if row else None
 
@@ -56,12 +56,12 @@ async def post_parts(env: Environment, storage: Storage, shelf: Shelf, sealed: C
                 return False
             await storage.place.write(name, data)
             storage.catalogue.put(
-                Entry(name, Kind.PART, len(data), env.now(), Status.OPEN, checked=env.now())
+                CatalogueEntry(name, FileKind.PART, len(data), env.now(), FileStatus.OPEN, checked=env.now())
             )
     return True
 
 
-async def fetch_parts(env: Environment, storage: Storage, held: Held) -> bool:
+async def fetch_parts(env: Environment, storage: Storage, held: StoredRecord) -> bool:
     """Fetch an item's payload, if all its parts are listed. Return whether it is here now."""
     circle, payload, known = held.record.audience or "", payload_of(held.record), storage.catalogue.entries
     names = part_names(circle, payload) if payload else ()
@@ -78,7 +78,7 @@ async def fetch_parts(env: Environment, storage: Storage, held: Held) -> bool:
         except ValueError:
             storage.catalogue.put(entry.as_damaged(env.now()))
             return False
-        storage.catalogue.put(replace(entry, status=Status.OPEN, failed=0))
+        storage.catalogue.put(replace(entry, status=FileStatus.OPEN, failed=0))
         complete, _ = await awaited.take(sections, has_room=True)
     return bool(complete)
 

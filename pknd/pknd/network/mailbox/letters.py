@@ -10,8 +10,8 @@ from dataclasses import field, replace
 from functools import partial
 
 from pkn_protocol.mailbox.bodies import Letter, read_letter, seal_letter
-from pkn_protocol.mailbox.catalogue import Entry
-from pkn_protocol.mailbox.files import FILE_BYTES, Cover, Envelope
+from pkn_protocol.mailbox.catalogue import CatalogueEntry
+from pkn_protocol.mailbox.files import FILE_BYTES, Cover, SealedFile
 from pkn_protocol.mailbox.reading import (
     LETTERS,
     cover_secrets,
@@ -28,8 +28,8 @@ from pkn_protocol.teams.changes import Change, verified_changes
 from pkn_protocol.teams.log import ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import dataclass
-from pknd.network.mailbox.standpoints import carried_teams, read_membership
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.local_state import carried_teams, read_membership
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import Storage
 from pknd.social.circles.team_pulls import Pulled, take_pulled
 from pknd.storage.store.records.lookup import get
@@ -38,7 +38,7 @@ from pknd.storage.store.social.teams import device_blocks, known_circle, secret_
 
 @dataclass(eq=False)
 class Opened:
-    entry: Entry
+    entry: CatalogueEntry
     cover: Cover
     letter: Letter
     secrets: Mapping[Cid, bytes]
@@ -51,7 +51,7 @@ class LetterReader:
 
     def __init__(
         self,
-        around: Surroundings,
+        around: MailboxDependencies,
         storage: Storage,
         find_team: Callable[[Sequence[Opened]], Awaitable[str | None]],
     ) -> None:
@@ -82,7 +82,7 @@ class LetterReader:
             storage.entries, teams, self._env.now()
         )
 
-        def read(envelope: Envelope, entry: Entry) -> tuple[Entry, Opened | None]:
+        def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, Opened | None]:
             slot = envelope.open_slot(filter(None, (keys.device_key, keys.author_key)))
             if (secret := slot.secret if slot else envelope.lock.cover_secret(covers)) is None:
                 return entry, None
@@ -165,7 +165,7 @@ class LetterReader:
 
 
 async def write_letters(
-    around: Surroundings,
+    around: MailboxDependencies,
     storage: Storage,
     shelf: Shelf,
     planner: Callable[[Shelf], list[LetterPlan]] = plan_letters,

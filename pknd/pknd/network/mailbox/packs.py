@@ -11,11 +11,11 @@ from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.mailbox.bodies import Pack, read_pack, write_pack
-from pkn_protocol.mailbox.catalogue import Contents, Entry
-from pkn_protocol.mailbox.files import Cover, Envelope, Kind, seal_file
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, Contents
+from pkn_protocol.mailbox.files import Cover, FileKind, SealedFile, seal_file
 from pkn_protocol.mailbox.parts import part_names
 from pkn_protocol.mailbox.reading import cover_secrets, may_take, pack_basis
-from pkn_protocol.mailbox.shelf import Standpoint
+from pkn_protocol.mailbox.shelf import MailboxLocalState
 from pkn_protocol.mailbox.writing import PACK_BYTES, PackPlan
 from pkn_protocol.records.circles import EpochKey, open_sealed
 from pkn_protocol.records.codec import decode_record
@@ -24,9 +24,9 @@ from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES, stored_size
 from pkn_protocol.teams.team import Team
+from pknd.network.mailbox.local_state import epoch_secrets, payload_of, read_membership
 from pknd.network.mailbox.places.place import Failure, PlaceError
-from pknd.network.mailbox.standpoints import epoch_secrets, payload_of, read_membership
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import Storage
 from pknd.storage.store.contents.blocks import get_block, put_payloads
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -50,7 +50,7 @@ class Unread(NamedTuple):
 
 
 class _Opened(NamedTuple):
-    here: Standpoint
+    here: MailboxLocalState
     cover: Cover
     key: EpochKey
     records: Mapping[Cid, tuple[bytes, bytes]]
@@ -61,7 +61,7 @@ class Packs:
     """The packs of a team and its sections during one round."""
 
     def __init__(
-        self, db: sqlite3.Connection, around: Surroundings, storage: Storage, teams: Iterable[Team]
+        self, db: sqlite3.Connection, around: MailboxDependencies, storage: Storage, teams: Iterable[Team]
     ) -> None:
         self._around, self._store, self._storage = around, around.env.store, storage
         heres = [read_membership(db, around, team) for team in teams]
@@ -72,9 +72,9 @@ class Packs:
 
     async def read_new(self) -> None:
         keys = [secret for some in self._secrets.values() for secret in some.values()]
-        await self.read(await self._storage.find_unopened([Kind.PACK], self._covers, keys))
+        await self.read(await self._storage.find_unopened([FileKind.PACK], self._covers, keys))
 
-    async def read(self, entries: Sequence[Entry]) -> None:
+    async def read(self, entries: Sequence[CatalogueEntry]) -> None:
         small, large = (
             [one for one in entries if (one.size > PACK_BYTES // 2) is kind] for kind in (False, True)
         )
@@ -83,7 +83,7 @@ class Packs:
                 if result is not None:
                     raise result
 
-    async def take_unread(self, entry: Entry, authors: Collection[AuthorId]) -> None:
+    async def take_unread(self, entry: CatalogueEntry, authors: Collection[AuthorId]) -> None:
         """Take the records of some former members from a void pack. Raises PlaceError."""
         if not (found := await self._storage.open(entry, self._open)):
             raise PlaceError(
@@ -91,7 +91,7 @@ class Packs:
             )
         await self._take(found[1], authors)
 
-    async def list_unread(self, entry: Entry) -> dict[Cid, Unread] | None:
+    async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, Unread] | None:
         """Describe the records of a pack that are not held; None if it cannot be fetched now."""
         if not (found := await self._storage.open(entry, self._open)):
             return None
@@ -106,7 +106,7 @@ class Packs:
             for outer, one in absent
         }
 
-    async def write(self, here: Standpoint, plan: PackPlan, unreadable: set[Cid]) -> None:
+    async def write(self, here: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
         """Write a pack, unless one that it replaces cannot be fetched now."""
         storage, wanted = self._storage, set(plan.records)
         old = [storage.catalogue.entries[name] for name in plan.replaces]
@@ -131,11 +131,11 @@ class Packs:
         if team is None or (tag := team.writing_tag) != here.team.writing_tag or tag is None:
             return
         cover, body = here.make_cover(plan.replaces), write_pack(Pack(list(records.values()), plan.gone))
-        seal = partial(seal_file, Kind.PACK, cover, body, secrets=(secrets[plan.epoch], secrets[tag]))
-        entry = await storage.write(Kind.PACK, cover, seal)
+        seal = partial(seal_file, FileKind.PACK, cover, body, secrets=(secrets[plan.epoch], secrets[tag]))
+        entry = await storage.write(FileKind.PACK, cover, seal)
         storage.catalogue.put(replace(entry, contents=_contents(plan.epoch, records, plan.gone)))
 
-    def _open(self, envelope: Envelope, entry: Entry) -> tuple[Entry, _Opened | None]:
+    def _open(self, envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, _Opened | None]:
         if (secret := envelope.lock.cover_secret(self._covers)) is None:
             return replace(entry, cover=None), None
         here, cover = self._covers[secret], envelope.open_cover(secret)
@@ -146,7 +146,7 @@ class Packs:
         records = {dag_cbor_cid(one[0]): one for one in pack.records}
         return entry, _Opened(here, cover, EpochKey(secrets[0]), records, pack.gone)
 
-    async def _read(self, entry: Entry) -> None:
+    async def _read(self, entry: CatalogueEntry) -> None:
         if not (found := await self._storage.open(entry, self._open)):
             return
         entry, pack = found

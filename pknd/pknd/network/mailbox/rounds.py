@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.files import FileKind
 from pkn_protocol.mailbox.moving import is_confirmed
 from pkn_protocol.mailbox.reading import (
     cover_secrets,
@@ -18,7 +18,7 @@ from pkn_protocol.mailbox.reading import (
     unread_packs,
 )
 from pkn_protocol.mailbox.receipts import last_heard, plan_receipt, witnesses
-from pkn_protocol.mailbox.shelf import Shelf, Standpoint
+from pkn_protocol.mailbox.shelf import MailboxLocalState, Shelf
 from pkn_protocol.mailbox.writing import (
     KEPT_MS,
     Posting,
@@ -35,15 +35,15 @@ from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.teams.team import Team
 from pknd.base.version import AGENT
 from pknd.network.mailbox.evidence import note_deliveries, note_members
-from pknd.network.mailbox.findings import Findings
 from pknd.network.mailbox.large_files import post_parts, sealed_in
 from pknd.network.mailbox.letters import write_letters
+from pknd.network.mailbox.local_state import read_local_state
 from pknd.network.mailbox.packs import Packs, Unread
 from pknd.network.mailbox.places.place import Failure, PlaceError
 from pknd.network.mailbox.seats import answer_requests, late_guests
-from pknd.network.mailbox.standpoints import read_standpoint
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import Storage
+from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.network.mailbox.uploads import UploadLimit
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.former_members import DELETING_KINDS
@@ -52,12 +52,12 @@ from pknd.storage.store.social.mailboxes import SavedMailbox
 
 _FILES_SECONDS = 10.0
 """After so long, further large files wait for the next round, so that pages do not."""
-_MOST_UNREAD = 1000
+_MAX_UNREAD_RECORDS = 1000
 """Records of one circle that its admin is shown. A former member must not fill the store with them."""
 
 
 class Rounds:
-    def __init__(self, around: Surroundings, storage: Storage, found: Findings) -> None:
+    def __init__(self, around: MailboxDependencies, storage: Storage, found: MailboxStatus) -> None:
         self._found = found
         self._around, self._env, self._storage = around, around.env, storage
         self._unreadable: set[Cid] = set()
@@ -85,7 +85,7 @@ class Rounds:
         self._found.last_receipt = max(last_heard(witnesses(shelves[0])).values(), default=None)
         await self._around.changes.keep_up()
         if views != self._env.store.changes.count(Topic.PEOPLE):
-            heres = [await self._standpoint(team) for team in teams]
+            heres = [await self._read_local_state(team) for team in teams]
         await self._note_unread(heres, packs, saved.number)
         self._note_leftovers(list(map(self._shelf, heres)))
         self._found.is_read_since_move |= is_left and not storage.problem()
@@ -101,7 +101,7 @@ class Rounds:
             await self._post(heres, packs, saved, began=began, has_turn=has_turn)
 
     async def take_unread(self, team: Team, people: Collection[AuthorId]) -> None:
-        packs, shelf = await self._packs([team]), self._shelf(await self._standpoint(team))
+        packs, shelf = await self._packs([team]), self._shelf(await self._read_local_state(team))
         for file in unread_packs(shelf):
             theirs = {cid for cid, one in self._unread.get(file.name, {}).items() if one.author in people}
             if theirs or file.cover.author in people:
@@ -110,7 +110,7 @@ class Rounds:
 
     async def decide(self, team: Team, guest: AuthorId, *, admits: bool) -> None:
         await answer_requests(
-            self._around, self._storage, self._shelf(await self._standpoint(team)), {guest: admits}
+            self._around, self._storage, self._shelf(await self._read_local_state(team)), {guest: admits}
         )
         self._found.guests = {person: one for person, one in self._found.guests.items() if person != guest}
 
@@ -133,7 +133,7 @@ class Rounds:
         )
         found.dropped = {person: since for since, person in dropped}
 
-    def _note_vanished(self, heres: Sequence[Standpoint], waited: Mapping[Cid, AuthorId]) -> None:
+    def _note_vanished(self, heres: Sequence[MailboxLocalState], waited: Mapping[Cid, AuthorId]) -> None:
         now = self._env.now()
         gone = self._found.vanished | {cid: (author, now) for cid, author in waited.items()}
         listed = (one.contents for one in self._storage.entries if gone and not one.missing_since)
@@ -144,7 +144,7 @@ class Rounds:
             if now - since < KEPT_MS and cid not in known and not any(cid in one.held for one in heres)
         }
 
-    async def _note_unread(self, heres: Sequence[Standpoint], packs: Packs, number: int) -> None:
+    async def _note_unread(self, heres: Sequence[MailboxLocalState], packs: Packs, number: int) -> None:
         """Tell the store which work of former members waits here for the user's decision."""
         rows, known, self._unread = list[list[object]](), self._unread, {}
         stored = await self._env.store.read(UNREAD_WORK.of(number).get) or []
@@ -161,21 +161,27 @@ class Rounds:
                 settled = self._accepted.union(entry.contents.erased)
                 waiting |= {cid: found[cid] for cid in found.keys() - settled if cid not in here.held}
             first = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
-            rows += ([here.team.id, cid, *waiting[cid]] for cid in first[:_MOST_UNREAD])
+            rows += ([here.team.id, cid, *waiting[cid]] for cid in first[:_MAX_UNREAD_RECORDS])
         written = ITEM_KINDS | {"comment"}
         self._note_vanished(heres, {cid: author for _, cid, author, kind, *_ in stored if kind in written})
         if rows != stored:
             await self._env.store.write(lambda db: UNREAD_WORK.of(number).put(db, rows))
 
     async def _post(
-        self, heres: Sequence[Standpoint], packs: Packs, saved: SavedMailbox, *, began: int, has_turn: bool
+        self,
+        heres: Sequence[MailboxLocalState],
+        packs: Packs,
+        saved: SavedMailbox,
+        *,
+        began: int,
+        has_turn: bool,
     ) -> None:
         try:
             postings = [await self._write(here, packs, has_turn=has_turn) for here in heres]
             waits, members = any(one.waits for one in postings), len(heres[0].team.people)
             if await self._move_files(heres, postings):
                 self.again_at = self.turn.follow(
-                    began, waits=waits, members=members, chance=self._env.chance()
+                    began, waits=waits, members=members, random=self._env.random()
                 )
             else:
                 self.again_at = self._env.now()
@@ -187,11 +193,11 @@ class Rounds:
                 lambda db: {one.team.id: dict(self._limit.held_back(db, one)) for one in heres}
             )
 
-    async def _read(self, team: Team, packs: Packs, *, is_left: bool) -> Standpoint:
-        here = await self._standpoint(team)
+    async def _read(self, team: Team, packs: Packs, *, is_left: bool) -> MailboxLocalState:
+        here = await self._read_local_state(team)
         if again := await asyncio.to_thread(packs_to_retry, self._shelf(here)):
             await packs.read(again)
-            here = await self._standpoint(team)
+            here = await self._read_local_state(team)
         for entry in mark_void(self._shelf(here)):
             self._storage.catalogue.put(entry)
         shelf = self._shelf(here)
@@ -199,7 +205,7 @@ class Rounds:
             await self._env.store.write(lambda db: note_members(db, self._env, shelf))
             covers = [
                 file.cover
-                for file in shelf.current(Kind.RECEIPT)
+                for file in shelf.current(FileKind.RECEIPT)
                 if file.is_sound and file.cover.author != here.me
             ]
             if last := max(covers, key=lambda cover: cover.time, default=None):
@@ -207,17 +213,17 @@ class Rounds:
         await answer_requests(self._around, self._storage, shelf)
         return here
 
-    async def _write(self, here: Standpoint, packs: Packs, *, has_turn: bool) -> Posting:
+    async def _write(self, here: MailboxLocalState, packs: Packs, *, has_turn: bool) -> Posting:
         storage = self._storage
         await storage.delete(await asyncio.to_thread(plan_deletions, self._shelf(here)))
         await write_letters(self._around, storage, self._shelf(here))
         while (posting := await self._write_packs(here, packs, has_turn=has_turn)) is None:
-            here = replace(here, held=(await self._standpoint(here.team)).held)
+            here = replace(here, held=(await self._read_local_state(here.team)).held)
         if receipt := await asyncio.to_thread(plan_receipt, self._shelf(here), AGENT):
-            await storage.post_message(Kind.RECEIPT, *receipt)
+            await storage.post_message(FileKind.RECEIPT, *receipt)
         return posting
 
-    async def _write_packs(self, here: Standpoint, packs: Packs, *, has_turn: bool) -> Posting | None:
+    async def _write_packs(self, here: MailboxLocalState, packs: Packs, *, has_turn: bool) -> Posting | None:
         """Return None if the storage has refused a size, and smaller packs must be planned."""
         posting = await asyncio.to_thread(
             plan_posting, self._shelf(here), has_turn=has_turn, limit=self._limit.pack_bytes
@@ -231,7 +237,7 @@ class Rounds:
                 raise
         return posting
 
-    async def _write_parts(self, here: Standpoint, sealed: Cid) -> None:
+    async def _write_parts(self, here: MailboxLocalState, sealed: Cid) -> None:
         try:
             if not await post_parts(self._env, self._storage, self._shelf(here), sealed):
                 self._unreadable.add(sealed)
@@ -240,14 +246,14 @@ class Rounds:
                 raise
             self._limit.refused.add(sealed)
 
-    async def _move_files(self, heres: Sequence[Standpoint], postings: Sequence[Posting]) -> bool:
+    async def _move_files(self, heres: Sequence[MailboxLocalState], postings: Sequence[Posting]) -> bool:
         """Fetch and post large payloads. Return whether the time was enough for all."""
         env, until = self._env, self._env.monotonic() + _FILES_SECONDS
         for here in heres:
             for cid in await asyncio.to_thread(parts_to_fetch, self._shelf(here)):
                 if env.monotonic() < until and (held := await env.store.read(partial(sealed_in, sealed=cid))):
                     await self._around.fetcher.fetch_unasked(held)
-                    self._around.mirror.hurry()
+                    self._around.mirror.retry_now()
         is_done, until = env.monotonic() < until, env.monotonic() + _FILES_SECONDS
         for here, posting in zip(heres, postings, strict=True):
             for cid in posting.parts:
@@ -258,10 +264,10 @@ class Rounds:
     async def _packs(self, teams: Sequence[Team]) -> Packs:
         return await self._env.store.read(lambda db: Packs(db, self._around, self._storage, teams))
 
-    async def _standpoint(self, team: Team) -> Standpoint:
+    async def _read_local_state(self, team: Team) -> MailboxLocalState:
         return await self._env.store.read(
-            lambda db: read_standpoint(db, self._around, team, self._unreadable | self._limit.refused)
+            lambda db: read_local_state(db, self._around, team, self._unreadable | self._limit.refused)
         )
 
-    def _shelf(self, here: Standpoint) -> Shelf:
+    def _shelf(self, here: MailboxLocalState) -> Shelf:
         return Shelf(here, self._storage.catalogue.entries)

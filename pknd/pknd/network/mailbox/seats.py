@@ -12,7 +12,7 @@ from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.mailbox.bodies import FINAL_STATES, Knock, Refusal, make_knock
-from pkn_protocol.mailbox.files import Cover, Kind
+from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.mailbox.receipts import is_late, leavers, open_knocks, own_knocks
 from pkn_protocol.mailbox.shelf import Shelf
 from pkn_protocol.mailbox.writing import KEPT_MS
@@ -22,7 +22,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.letters import Opened
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import Storage
 from pknd.social.circles.continuations import follow
 from pknd.social.circles.returns import needs_admin
@@ -51,13 +51,13 @@ def find_team(
     return next(iter(found), None)
 
 
-async def take_part(around: Surroundings, storage: Storage, circle: str) -> None:
+async def take_part(around: MailboxDependencies, storage: Storage, circle: str) -> None:
     """Enter the team that the user has named, under the admins whom their last letter followed."""
     me = around.env.keys.author
     own = [
         one.cover
         for one in storage.entries
-        if one.kind is Kind.LETTER and one.cover and one.cover.author == me
+        if one.kind is FileKind.LETTER and one.cover and one.cover.author == me
     ]
 
     def work(db: sqlite3.Connection) -> None:
@@ -77,7 +77,7 @@ async def take_part(around: Surroundings, storage: Storage, circle: str) -> None
     await around.people.circles_changed(())
 
 
-async def knock(around: Surroundings, storage: Storage, mailbox: SavedMailbox) -> bool:
+async def knock(around: MailboxDependencies, storage: Storage, mailbox: SavedMailbox) -> bool:
     """Enter the team of an invitation, or knock until an admin answers. Return whether that goes on."""
     env, view = around.env, around.people.view
     invitations = await env.store.read(partial(saved_invitations, own=False))
@@ -104,7 +104,7 @@ async def knock(around: Surroundings, storage: Storage, mailbox: SavedMailbox) -
         name, record = view.names.get(view.me, ""), storage.signer.device_record
         cover = Cover(key, view.me, env.keys.device, env.now())
         await storage.post_message(
-            Kind.KNOCK, cover, make_knock(link.secret, name, view.me, cover.device, record)
+            FileKind.KNOCK, cover, make_knock(link.secret, name, view.me, cover.device, record)
         )
     return True
 
@@ -121,7 +121,7 @@ def late_guests(shelf: Shelf) -> dict[AuthorId, LateGuest]:
 
 
 async def answer_requests(
-    around: Surroundings, storage: Storage, shelf: Shelf, decided: Mapping[AuthorId, bool] = {}
+    around: MailboxDependencies, storage: Storage, shelf: Shelf, decided: Mapping[AuthorId, bool] = {}
 ) -> None:
     """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
     env, here, is_changed, records = around.env, shelf.here, False, list[Record]()
@@ -148,7 +148,7 @@ async def answer_requests(
             is_changed, records = is_changed or written is not None, records + (written or [])
             if state in FINAL_STATES:
                 own = Cover(cover.secret, here.me, here.device, here.now)
-                await storage.post_message(Kind.REFUSAL, own, Refusal(here.team.id, name, state))
+                await storage.post_message(FileKind.REFUSAL, own, Refusal(here.team.id, name, state))
         for person in leavers(shelf):
             _, written = await env.store.write(
                 partial(let_leave, env=env, audience=here.team.id, person=person)

@@ -16,7 +16,7 @@ from pkn_protocol.control.mailboxes import GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.text import write_invitation
-from pkn_protocol.mailbox.files import Kind as FileKind
+from pkn_protocol.mailbox.files import FileKind as FileKind
 from pkn_protocol.mailbox.moving import followers, has_notice, is_left
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams import changes as acts
@@ -26,24 +26,24 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.mailbox.alerts import mailbox_alerts
-from pknd.network.mailbox.box import MOST_SHOWN, ROUND_SECONDS, Mailbox
+from pknd.network.mailbox.box import MAX_LISTED, ROUND_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
 from pknd.network.mailbox.places.place import Failure, PlaceError
-from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.network.mailbox.state import MailboxDependencies, MailboxState, unused_state
 from pknd.social.circles.commands import stored
 from pknd.social.circles.membership import find_own_circle, membership
 from pknd.social.circles.team_membership import conflict, question
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called, find_circle
 from pknd.storage.keys.logins import Login, keep_login, read_login
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 
 
 class MailboxService:
     """`Mailboxes` documents the commands."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: MailboxDependencies) -> None:
         self._around, self._env, self._people = around, around.env, around.people
         self.boxes: dict[Mailbox, asyncio.Task[None] | None] = {}
         self._tasks = Tasks()
@@ -82,14 +82,14 @@ class MailboxService:
 
     async def state(self, box: Mailbox) -> MailboxState:
         guests = {guest.id: guest for one in self.places_of(box) for guest in one.guests.values()}
-        shown = tuple(guests.values())[:MOST_SHOWN]
+        shown = tuple(guests.values())[:MAX_LISTED]
         work = [one for place in self.places_of(box) for one in await place.unread_work()]
         undecided = [
             *dict.fromkeys(f"{one.name}'s work" + f' on "{one.title}"' * bool(one.title) for one in work),
             *(f"the request of “{one.name}” to join" for one in shown),
         ]
-        if more := undecided[MOST_SHOWN:]:
-            undecided[MOST_SHOWN:] = [count(len(more), "other")]
+        if more := undecided[MAX_LISTED:]:
+            undecided[MAX_LISTED:] = [count(len(more), "other")]
         return replace(
             await box.state(), guests=shown, undecided=tuple(undecided), left_behind=self._members_place(box)
         )
@@ -331,18 +331,18 @@ class MailboxService:
         if not self.boxes:
             self._around.fetcher.from_mailbox = None
 
-    async def _fetch(self, held: Held) -> bool:
+    async def _fetch(self, held: StoredRecord) -> bool:
         for box in list(reversed(self.boxes)):
             if box.carries(held.record.audience) and await box.fetch(held):
                 return True
         return False
 
     async def _write_act(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
-        move = [acts.Mailbox(hint, moves=True)] if moves else []
+        move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def work(db: sqlite3.Connection) -> list[Record]:
             membership(stored(db, circle)).as_team(db, self._env)
-            return TeamWriter(db, self._env, circle.id).finish(*move, acts.Mailbox(hint))
+            return TeamWriter(db, self._env, circle.id).finish(*move, acts.SetMailbox(hint))
 
         await self._people.circles_changed(await self._env.store.write(work))
 

@@ -55,7 +55,7 @@ class MailboxState:
 
 
 @value_class
-class Surroundings:
+class MailboxDependencies:
     env: Environment
     keys_folder: Path
     config: Callable[[], Config]

@@ -13,8 +13,17 @@ from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.bodies import Message, read_message, write_message
-from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, Entry, Status, is_within
-from pkn_protocol.mailbox.files import FILE_BYTES, BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.catalogue import HOUR_MS, Catalogue, CatalogueEntry, FileStatus, is_within
+from pkn_protocol.mailbox.files import (
+    FILE_BYTES,
+    BadFile,
+    Cover,
+    FileKind,
+    FileSigner,
+    SealedFile,
+    name_of,
+    seal_file,
+)
 from pkn_protocol.mailbox.reading import files_to_check, unopened
 from pkn_protocol.records.ids import KEY_BYTES
 from pknd.base import log
@@ -26,7 +35,7 @@ from pknd.storage.store.social.mailboxes import save_entries
 
 T = TypeVar("T")
 
-_MOST_FAILURES = 3
+_MAX_FAILURES = 3
 """Failed fetches that end a round. Those files then pause, so the next round reaches the others."""
 _PLACEHOLDER = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
 """The name that a sync client gives to a file which it has not downloaded."""
@@ -38,7 +47,7 @@ class Storage:
         self._env = env
         self.place = place
         self.catalogue = catalogue
-        self.signer = Signer(env.keys.device_key, device_record)
+        self.signer = FileSigner(env.keys.device_key, device_record)
         self.failures: dict[str, PlaceError] = {}
         """The listed files that could not be fetched or deleted."""
         self._failed = 0
@@ -46,10 +55,10 @@ class Storage:
         self._failed_before = {name for name, one in catalogue.entries.items() if one.failed}
 
     @property
-    def entries(self) -> Collection[Entry]:
+    def entries(self) -> Collection[CatalogueEntry]:
         return list(self.catalogue.entries.values())
 
-    async def relist(self) -> list[Entry]:
+    async def relist(self) -> list[CatalogueEntry]:
         """List the place, and return the entries of the files that are lost."""
         sizes = await self.place.list()
         known, found = self.catalogue.entries, filter(None, map(_PLACEHOLDER.fullmatch, sizes))
@@ -59,19 +68,19 @@ class Storage:
         self._failed, self.failures = 0, {name: one for name, one in self.failures.items() if name in sizes}
         return self.catalogue.note_listing(sizes, self._env.now())
 
-    def unreadable(self) -> list[Entry]:
+    def unreadable(self) -> list[CatalogueEntry]:
         """List the files that are wanted in vain. One failure may only mean that a member deleted one."""
         now = self._env.now()
         return [
             one
             for one in filter(None, map(self.catalogue.entries.get, sorted(self._failed_before)))
             if not one.missing_since
-            and (one.status is Status.RUINED or is_within(one.failed, 2 * HOUR_MS, now))
+            and (one.status is FileStatus.RUINED or is_within(one.failed, 2 * HOUR_MS, now))
         ]
 
     def problem(self) -> PlaceError | None:
         """Name the trouble with files. Members mend damaged ones, but an empty one is a placeholder."""
-        damaged = (Status.DAMAGED, Status.RUINED)
+        damaged = (FileStatus.DAMAGED, FileStatus.RUINED)
         names = [one.name for one in self.unreadable() if one.status not in damaged or not one.size]
         failure = next(iter(self.failures.values()), None)
         if not names or (failure and failure.kind is not Failure.UNREACHABLE):
@@ -102,7 +111,7 @@ class Storage:
             )
             catalogue.changed -= {name for name, one in changed.items() if catalogue.entries.get(name) is one}
 
-    async def fetch(self, entry: Entry) -> bytes | None:
+    async def fetch(self, entry: CatalogueEntry) -> bytes | None:
         """Read a file as it was listed; None if that fails for now."""
         self.failures.pop(entry.name, None)
         try:
@@ -111,7 +120,7 @@ class Storage:
             self.catalogue.put(replace(entry, failed=self._env.now()))
             self.failures[entry.name] = error
             self._failed += 1
-            if self._failed >= _MOST_FAILURES or error.kind is Failure.LOGIN:
+            if self._failed >= _MAX_FAILURES or error.kind is Failure.LOGIN:
                 raise
             return None
         is_whole = data is not None and len(data) == entry.size
@@ -119,16 +128,18 @@ class Storage:
         return data if is_whole else None
 
     async def open(
-        self, entry: Entry, read: Callable[[Envelope, Entry], tuple[Entry, T | None]]
-    ) -> tuple[Entry, T] | None:
+        self,
+        entry: CatalogueEntry,
+        read: Callable[[SealedFile, CatalogueEntry], tuple[CatalogueEntry, T | None]],
+    ) -> tuple[CatalogueEntry, T] | None:
         """Fetch a file, and let `read` open it in a thread. The caller notes an entry that it gets back."""
 
-        def work(data: bytes) -> tuple[Entry, T | None]:
+        def work(data: bytes) -> tuple[CatalogueEntry, T | None]:
             if name_of(entry.kind, data) != entry.name:
                 log.event("mailbox.damaged_file", LogLevel.WARNING, file=entry.name)
                 return entry.as_damaged(self._env.now()), None
-            envelope = Envelope(entry.kind, data)
-            return read(envelope, replace(entry, status=Status.LOCKED, failed=0, lock=envelope.lock))
+            envelope = SealedFile(entry.kind, data)
+            return read(envelope, replace(entry, status=FileStatus.LOCKED, failed=0, lock=envelope.lock))
 
         if (data := await self.fetch(entry)) is None:
             return None
@@ -140,11 +151,13 @@ class Storage:
         if opened is None:
             self.catalogue.put(noted)
             return None
-        return replace(noted, status=Status.OPEN), opened
+        return replace(noted, status=FileStatus.OPEN), opened
 
-    def reject(self, entry: Entry, error: ValueError) -> None:
+    def reject(self, entry: CatalogueEntry, error: ValueError) -> None:
         log.event("mailbox.invalid_file", LogLevel.WARNING, file=entry.name, error=str(error))
-        self.catalogue.put(Entry(entry.name, entry.kind, entry.size, entry.found, Status.FOREIGN))
+        self.catalogue.put(
+            CatalogueEntry(entry.name, entry.kind, entry.size, entry.found, FileStatus.FOREIGN)
+        )
 
     async def check_own(self) -> None:
         """Find the own files that were damaged in place. The rules then write them again."""
@@ -159,22 +172,24 @@ class Storage:
     async def read_messages(self, covers: Collection[bytes]) -> None:
         """Read the new receipts, knocks and refusals into the catalogue."""
 
-        def read(envelope: Envelope, entry: Entry) -> tuple[Entry, None]:
+        def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, None]:
             if (secret := envelope.lock.cover_secret(covers)) is None:
                 return entry, None
             cover = envelope.open_cover(secret)
             message = read_message(entry.kind, cover, envelope.open_body(cover))
-            return replace(entry, status=Status.OPEN, cover=cover, message=message), None
+            return replace(entry, status=FileStatus.OPEN, cover=cover, message=message), None
 
-        for entry in await self.find_unopened((Kind.RECEIPT, Kind.KNOCK, Kind.REFUSAL), covers):
+        for entry in await self.find_unopened((FileKind.RECEIPT, FileKind.KNOCK, FileKind.REFUSAL), covers):
             await self.open(entry, read)
 
     async def find_unopened(
-        self, kinds: Collection[Kind], covers: Collection[bytes], keys: Collection[bytes] = ()
-    ) -> list[Entry]:
+        self, kinds: Collection[FileKind], covers: Collection[bytes], keys: Collection[bytes] = ()
+    ) -> list[CatalogueEntry]:
         return await asyncio.to_thread(unopened, self.entries, kinds, covers, keys, self._env.now())
 
-    async def write(self, kind: Kind, cover: Cover, seal: Callable[[Signer, bytes], bytes]) -> Entry:
+    async def write(
+        self, kind: FileKind, cover: Cover, seal: Callable[[FileSigner, bytes], bytes]
+    ) -> CatalogueEntry:
         """Seal a file in a thread and write it. The caller completes its entry, and notes it."""
 
         def work() -> tuple[str, bytes]:
@@ -187,9 +202,11 @@ class Storage:
                 ErrorCode.TOO_MANY, f"a {kind} of this team is too large", "use an always-on member"
             )
         await self.place.write(name, data)
-        return Entry(name, kind, len(data), self._env.now(), Status.OPEN, is_taken=True, cover=cover)
+        return CatalogueEntry(
+            name, kind, len(data), self._env.now(), FileStatus.OPEN, is_taken=True, cover=cover
+        )
 
-    async def post_message(self, kind: Kind, cover: Cover, message: Message) -> None:
+    async def post_message(self, kind: FileKind, cover: Cover, message: Message) -> None:
         body = [write_message(message)]
         entry = await self.write(kind, cover, lambda signer, seed: seal_file(kind, cover, body, signer, seed))
         self.catalogue.put(replace(entry, message=message))
@@ -204,7 +221,7 @@ class Storage:
                 # Apache refuses a deletion as it does a password, and that must not stop the rest.
                 is_login, failed = error.kind is Failure.LOGIN, failed + 1
                 self.failures[name] = PlaceError(Failure.DENIED, error.message) if is_login else error
-                if is_login or failed >= _MOST_FAILURES:
+                if is_login or failed >= _MAX_FAILURES:
                     return
             else:
                 self.catalogue.forget(name)

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 from pkn_protocol.mailbox.catalogue import HOUR_MS, is_within
 from pkn_protocol.mailbox.parts import LARGEST_BYTES
-from pkn_protocol.mailbox.shelf import Standpoint
+from pkn_protocol.mailbox.shelf import MailboxLocalState
 from pkn_protocol.mailbox.writing import PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deliveries import undelivered_ids
 
 _REMEMBERED_MS = 6 * HOUR_MS
-_LEAST_BYTES = 32 * 1024
+_MIN_UPLOAD_BYTES = 32 * 1024
 """A storage that refuses so little is full."""
 _REFUSED = "is larger than the mailbox's server allows for an upload"
 _TOO_LARGE = f"is larger than the {LARGEST_BYTES >> 20} MiB that a mailbox carries"
@@ -31,20 +31,20 @@ class UploadLimit:
         if not is_within(self._since, _REMEMBERED_MS, now):
             self.pack_bytes, self.refused, self._since = None, set(), now
 
-    def narrow(self, here: Standpoint, plan: PackPlan) -> bool:
+    def narrow(self, here: MailboxLocalState, plan: PackPlan) -> bool:
         """Learn from a refused pack. Return whether the next plan is smaller."""
         if len(plan.records) == 1 and not plan.replaces:
             [cid] = plan.records
-            if not here.held[cid].is_here or here.held[cid].size < _LEAST_BYTES:
+            if not here.held[cid].is_here or here.held[cid].size < _MIN_UPLOAD_BYTES:
                 return False
             self.refused.add(cid)
-        elif (half := (self.pack_bytes or PACK_BYTES) // 2) < _LEAST_BYTES:
+        elif (half := (self.pack_bytes or PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
             return False
         else:
             self.pack_bytes = half
         return True
 
-    def held_back(self, db: sqlite3.Connection, here: Standpoint) -> Iterator[tuple[Cid, str]]:
+    def held_back(self, db: sqlite3.Connection, here: MailboxLocalState) -> Iterator[tuple[Cid, str]]:
         """Yield the user's undelivered records that are too large, each with the reason."""
         for cid in sorted(undelivered_ids(db, here.team.id) & here.held.keys()):
             if cid in self.refused or here.held[cid].parts == ():

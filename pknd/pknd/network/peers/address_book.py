@@ -10,7 +10,7 @@ from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 
 Address = tuple[str, int]
 
-MOST_LEARNED = 8
+MAX_LEARNED_ADDRESSES = 8
 """Addresses that were not given: so many that have worked, and so many that have not."""
 PUBLIC, INVITATION = "public", "invitation"
 _GIVEN = {PUBLIC: 1, INVITATION: 2, "manual": 3}
@@ -102,8 +102,8 @@ class AddressBook:
     def _keep(self, entries: Iterable[AddressEntry]) -> None:
         ranked = sorted(entries, key=lambda e: (e.address != self._lead, not e.is_given, -(e.worked or 0)))
         learned = [entry for entry in ranked if not entry.is_given]
-        surplus = [entry for entry in learned if entry.worked][MOST_LEARNED:]
-        surplus += [entry for entry in learned if not entry.worked][MOST_LEARNED:]
+        surplus = [entry for entry in learned if entry.worked][MAX_LEARNED_ADDRESSES:]
+        surplus += [entry for entry in learned if not entry.worked][MAX_LEARNED_ADDRESSES:]
         ranked.sort(key=lambda entry: entry.is_failing and entry.address != self._lead)
         self.entries = tuple(entry for entry in ranked if entry not in surplus)
         self.misleading &= {entry.address for entry in self.entries if not entry.is_given}

@@ -6,14 +6,14 @@ from collections.abc import Collection
 
 from pkn_protocol.amounts import short_list
 from pkn_protocol.control.status import CLOCK, Alert
-from pkn_protocol.reconciliation.sums import HOUR_MS, MOST_AHEAD_MS, REFUSED_AHEAD_MS, comparison_instant
+from pkn_protocol.reconciliation.sums import HOUR_MS, MAX_AHEAD_MS, REFUSED_AHEAD_MS, comparison_instant
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
-_MOST_NAMED = 3
+_MAX_NAMED_DEVICES = 3
 
 
 class Clocks:
@@ -60,7 +60,7 @@ class Clocks:
     def has_jumped(self) -> bool:
         """Tell whether this clock was set, or the machine slept long, since the last call."""
         before, self._last_start = self._last_start, self._start()
-        return abs(before - self._last_start) > MOST_AHEAD_MS
+        return abs(before - self._last_start) > MAX_AHEAD_MS
 
     def witnesses(self) -> dict[DeviceId, AuthorId]:
         """Find the known people's devices that show this clock to be about right, unless most disagree."""
@@ -79,16 +79,16 @@ class Clocks:
         offsets = self._offsets()
         # A device that has named only the hour has no say on minutes.
         by_hours = _majority(offsets.values(), HOUR_MS)
-        told = _majority([off for device, off in offsets.items() if device in self._began], MOST_AHEAD_MS)
+        told = _majority([off for device, off in offsets.items() if device in self._began], MAX_AHEAD_MS)
         return by_hours or (told if told and abs(told) <= 2 * HOUR_MS else None)
 
     def alerts(self) -> list[Alert]:
         """Name the computers whose clocks disagree. One against one, either may be wrong."""
         own, offsets = self.off_ms(), self._offsets()
-        differing = {device: off for device, off in offsets.items() if abs(off) > MOST_AHEAD_MS}
+        differing = {device: off for device, off in offsets.items() if abs(off) > MAX_AHEAD_MS}
         if own is not None and len(differing) > 1:
             names = sorted({self._called(device) for device, off in differing.items() if off * own > 0})
-            text = f"this computer's clock is {_difference(own)} {short_list(names, _MOST_NAMED)}"
+            text = f"this computer's clock is {_difference(own)} {short_list(names, _MAX_NAMED_DEVICES)}"
             return [Alert(CLOCK, text, "set the date and time of this computer")]
         step = (
             "correct the clock that is wrong" if own else "have the date and time of that computer corrected"
@@ -97,7 +97,7 @@ class Clocks:
             Alert(CLOCK, f"the clock of {self._called(device)} is {_difference(-off)} this one", step)
             for device, off in differing.items()
             if own or self._author(device) in self._people.view.neighbours
-        ][:_MOST_NAMED]
+        ][:_MAX_NAMED_DEVICES]
 
     def warning(self) -> str | None:
         """Warn about the clock when an item is published for others; None if it is right."""

@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.tunnels import ProxyFailed
 
 FIRST_SECONDS = 1.0
-MOST_SECONDS = 300.0
+MAX_BACKOFF_SECONDS = 300.0
 _REFUSALS = frozenset(
     {
         CloseCode.BLOCKED,
@@ -95,10 +95,10 @@ def outcome_of(code: CloseCode) -> DialOutcome:
     return named.get(code, DialOutcome.REFUSED if code in _REFUSALS else DialOutcome.FAILED)
 
 
-def delay_seconds(failures: int, chance: float) -> float:
+def delay_seconds(failures: int, jitter: float) -> float:
     """Return the pause after so many failures in a row. It doubles each time.
 
-    `chance` is uniform in 0 to 1, so that many devices do not dial together.
+    `jitter` is uniform in 0 to 1, so that many devices do not dial together.
     """
-    whole = min(MOST_SECONDS, FIRST_SECONDS * 2.0 ** min(max(0, failures - 1), 16))
-    return whole * (0.5 + chance / 2)
+    whole = min(MAX_BACKOFF_SECONDS, FIRST_SECONDS * 2.0 ** min(max(0, failures - 1), 16))
+    return whole * (0.5 + jitter / 2)

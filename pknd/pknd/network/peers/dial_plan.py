@@ -22,8 +22,8 @@ soon."""
 
 DIALS_AT_ONCE = 8
 """For targets that were just announced, and again for the others, whose silence must not hold those up."""
-_MOST_HURRIED = 4
-MOST_TARGETS = 2048
+_MAX_EARLY_RETRIES = 4
+MAX_TARGETS = 2048
 """Devices and instances together. When there are more, the stranger with the most failures goes first."""
 SPREAD_SECONDS = 0.3
 """Random delay, since two devices that find each other at the same moment should not dial at the same
@@ -85,11 +85,11 @@ class Target:
 
 
 class DialPlan:
-    """Targets with their addresses, failures and next dials. `chance` spreads dials in time."""
+    """Targets with their addresses, failures and next dials. `random` spreads dials in time."""
 
-    def __init__(self, me: DeviceId, *, chance: Callable[[], float]) -> None:
+    def __init__(self, me: DeviceId, *, random: Callable[[], float]) -> None:
         self._me = me
-        self._chance = chance
+        self._random = random
         self.targets: dict[Key, Target] = {}
         self._dialling: dict[Key, set[Address]] = {}
 
@@ -97,7 +97,7 @@ class DialPlan:
         """Return a target, which is added if it is new."""
         if key not in self.targets:
             self._make_room()
-            self.targets[key] = Target(found, now + SPREAD_SECONDS * self._chance())
+            self.targets[key] = Target(found, now + SPREAD_SECONDS * self._random())
         return self.targets[key]
 
     def add(self, key: Key, entries: Iterable[AddressEntry], found: str, now: float) -> bool:
@@ -126,7 +126,7 @@ class DialPlan:
 
     def _end_pause(self, target: Target, now: float) -> None:
         target.failures, target.again = 0, True
-        target.due = min(target.due, now + SPREAD_SECONDS * self._chance())
+        target.due = min(target.due, now + SPREAD_SECONDS * self._random())
 
     def recognised(self, name: str, device: DeviceId, now: float) -> None:
         """Join an unknown instance to the device that it turned out to be."""
@@ -222,12 +222,12 @@ class DialPlan:
                 target.due = now + DUPLICATE_SECONDS
             case DialOutcome.REFUSED:
                 target.failures += 1
-                target.due = now + REFUSED_SECONDS * (0.5 + self._chance() / 2)
+                target.due = now + REFUSED_SECONDS * (0.5 + self._random() / 2)
             case _ if target.again:
                 target.due = now
             case _:
                 target.failures += 1
-                target.due = now + delay_seconds(target.failures, self._chance())
+                target.due = now + delay_seconds(target.failures, self._random())
 
     def lost(self, device: DeviceId, now: float, *, refused: bool = False) -> None:
         """Note the end of a connection. The next dial is soon, or later if one side refused the other."""
@@ -242,14 +242,14 @@ class DialPlan:
         target.short = target.short + 1 if is_short else 0
         target.failures = max(1, target.failures, target.short)
         if refused:
-            target.due = now + REFUSED_SECONDS * (0.5 + self._chance() / 2)
+            target.due = now + REFUSED_SECONDS * (0.5 + self._random() / 2)
         else:
-            target.due = now + delay_seconds(max(1, target.short), self._chance())
+            target.due = now + delay_seconds(max(1, target.short), self._random())
 
     def end_refusal(self, device: DeviceId, now: float) -> None:
         """Shorten the pause after a refusal. It stays long enough to let others have their turn."""
         if (target := self.targets.get(device)) is not None:
-            target.due = min(target.due, now + SHORT_SECONDS + delay_seconds(target.short, self._chance()))
+            target.due = min(target.due, now + SHORT_SECONDS + delay_seconds(target.short, self._random()))
 
     def retry_all(self, now: float) -> None:
         """Dial everybody soon, after the network has changed."""
@@ -257,7 +257,7 @@ class DialPlan:
             target.book.misleading.clear()
             self._end_pause(target, now)
 
-    def hurry(self, is_awaited: Callable[[DeviceId], bool], now: float) -> bool:
+    def retry_now(self, is_awaited: Callable[[DeviceId], bool], now: float) -> bool:
         """End the pause of the few awaited devices that were dialled longest ago. Return whether any is."""
         paused = [
             target
@@ -267,7 +267,7 @@ class DialPlan:
         ]
         # A server has a given address, and does not announce its return.
         paused.sort(key=lambda t: (not t.book.has_given, t.began))
-        for target in paused[:_MOST_HURRIED]:
+        for target in paused[:_MAX_EARLY_RETRIES]:
             target.due = now
         return bool(paused)
 
@@ -283,7 +283,7 @@ class DialPlan:
         return target.due <= now + SHORT_SECONDS
 
     def _make_room(self) -> None:
-        if len(self.targets) < MOST_TARGETS:
+        if len(self.targets) < MAX_TARGETS:
             return
         idle = [
             (not t.book.has_given, _GOES_FIRST.get(t.found, 0), t.failures, key)

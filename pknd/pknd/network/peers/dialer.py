@@ -21,17 +21,17 @@ from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 from pknd.network.peers.dial_plan import Dial, DialPlan, Key, Target
 from pknd.network.peers.dial_race import race_dials
-from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
+from pknd.network.peers.mdns import MAX_INSTANCES, FoundInstance, blinded_id
 
-_LEAST_WAIT_SECONDS = 0.02
-_MOST_WAIT_SECONDS = 60.0
+_MIN_WAIT_SECONDS = 0.02
+_MAX_WAIT_SECONDS = 60.0
 _OUTDATED_SECONDS = 1.0
 """A dial that news has outdated may last so long, since it may be about to succeed."""
 GUEST_SECONDS = 20.0
 """A stranger or newcomer who is one too many stays so long, since they may have an invitation."""
 
 
-class Connections(Protocol):
+class DialerNetwork(Protocol):
     """Part of `Network` that the dialer needs."""
 
     def is_connected(self, device: DeviceId) -> bool: ...
@@ -49,7 +49,7 @@ class Connections(Protocol):
 class Dialer:
     """Dialer that keeps a good set of neighbours connected.
 
-    `clock` gives seconds, `chance` a number in 0 to 1, `known` the devices that were met before. `describe`
+    `clock` gives seconds, `random` a number in 0 to 1, `known` the devices that were met before. `describe`
     gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
     device was found. Targets that it `shuns` are not dialled. `wall` gives ms since 1970. `misfiled` is told
     of a device, an unproven address of it, and the other device that has answered there.
@@ -58,10 +58,10 @@ class Dialer:
     def __init__(
         self,
         me: DeviceId,
-        connections: Connections,
+        connections: DialerNetwork,
         *,
         clock: Callable[[], float],
-        chance: Callable[[], float],
+        random: Callable[[], float],
         known: Callable[[], list[DeviceId]],
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
@@ -80,15 +80,15 @@ class Dialer:
         self._clock = clock
         self._known = known
         self._describe = describe
-        self._plan = DialPlan(me, chance=chance)
-        self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=chance, limits=limits)
+        self._plan = DialPlan(me, random=random)
+        self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
         self._too_many: dict[DeviceId, None] = {}
         self._arriving: set[DeviceId] = set()
         """Dialled devices that `met` has not heard of yet. They take a place already."""
         self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
-        self._blinded: FIFOCache[str, bytes] = FIFOCache(MOST_FOUND)
-        self._owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(MOST_FOUND)
+        self._blinded: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
+        self._owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(MAX_INSTANCES)
         """The device of each announcement, and the state of `known` when it was sought."""
         self._awaited: list[Collection[DeviceId]] = []
         self._turn = asyncio.Event()
@@ -143,9 +143,9 @@ class Dialer:
             self._cut_short(key)
         self._wake.set()
 
-    def hurry(self) -> None:
+    def retry_now(self) -> None:
         """Dial some friends and colleagues before their pause is over, since the user waits."""
-        if self._plan.hurry(
+        if self._plan.retry_now(
             lambda device: self._is_missed(device) and self._describe(device).near, self._clock()
         ):
             self._wake.set()
@@ -272,9 +272,9 @@ class Dialer:
 
     async def _wait(self, now: float) -> None:
         due = self._plan.next_due(self._connections.is_connected)
-        wait = _MOST_WAIT_SECONDS if due is None else due - now
+        wait = _MAX_WAIT_SECONDS if due is None else due - now
         wait = min([wait, *(until - now for until in self._guests.values())])
-        await self._wake.wait(min(max(wait, _LEAST_WAIT_SECONDS), _MOST_WAIT_SECONDS))
+        await self._wake.wait(min(max(wait, _MIN_WAIT_SECONDS), _MAX_WAIT_SECONDS))
 
     async def _dial(self, dial: Dial) -> None:
         outcomes = {DialOutcome.FAILED}

@@ -14,9 +14,9 @@ from pknd.network.channel.network import Network
 from pknd.network.peers.dial_plan import Key
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
-from pknd.storage.store.social.peers import MOST_PEERS
+from pknd.storage.store.social.peers import MAX_PEERS
 
-MOST_HELD_BY = 256
+MAX_DEVICES_WITH_AUTHORS = 256
 """Devices for which the authors of their records are remembered."""
 
 
@@ -66,8 +66,8 @@ class NeighbourCandidates:
         self._people = people
         self._sync = sync
         self._network = network
-        self._devices = KnownDevices(MOST_PEERS, self._is_kept)
-        self._held_by: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MOST_HELD_BY)
+        self._devices = KnownDevices(MAX_PEERS, self._is_kept)
+        self._held_by: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MAX_DEVICES_WITH_AUTHORS)
         """Authors whose records a device keeps, as far as it was a neighbour."""
 
     def devices(self) -> list[DeviceId]:

@@ -41,14 +41,14 @@ SERVICE = "_pkn._tcp.local."
 BLINDED_BYTES = 8
 _NAME_BYTES = 8
 _PERSON = b"pkn mdns id    1"
-MOST_FOUND = 1024
+MAX_INSTANCES = 1024
 """Instances remembered: a flood of names costs no more than this."""
 _RESOLVE_MS = 3000
-_MOST_RESOLVING = 16
-_MOST_WAITING = 256
+_MAX_CONCURRENT_RESOLVES = 16
+_MAX_PENDING_RESOLVES = 256
 """Instances that wait to be resolved; a flood beyond that is passed over."""
-_MOST_ADDRESSES = 8
-_MOST_ANNOUNCED_6 = 2
+_MAX_ADDRESSES = 8
+_MAX_ANNOUNCED_IPV6 = 2
 OWN_SECONDS = 5.0
 """An announcement that has not come back after so long does not: it is sent three times within a second."""
 _STOP_SECONDS = 1.0
@@ -58,7 +58,7 @@ _STAND_INS = (_LINK_LOCAL, "192.0.0.")
 """A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
 _GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
 _PTR, _IN, _PTR_SECONDS = 12, 1, 4500
-_MOST_UNANSWERED = 2
+_MAX_UNANSWERED_QUERIES = 2
 """An instance has left once it ignores so many questions (RFC 6762, 10.5)."""
 _OWN_NAMES = 16
 """Earlier instances of this run, which a router's cache may repeat."""
@@ -113,10 +113,10 @@ class LocalDiscovery(RecordUpdateListener):
         self._own_names: deque[str] = deque(maxlen=_OWN_NAMES)
         self._askers: list[Zeroconf] = []
         self._unanswered: dict[str, int] = {}
-        self._known: FIFOCache[str, FoundInstance] = FIFOCache(MOST_FOUND)
+        self._known: FIFOCache[str, FoundInstance] = FIFOCache(MAX_INSTANCES)
         self._open = AsyncExitStack()
         self._tasks = Tasks()
-        self._slots = asyncio.Semaphore(_MOST_RESOLVING)
+        self._slots = asyncio.Semaphore(_MAX_CONCURRENT_RESOLVES)
 
     @property
     def announcement(self) -> Announcement:
@@ -175,7 +175,7 @@ class LocalDiscovery(RecordUpdateListener):
         for name in list(self._known):
             if name in settled:
                 question.add_answer_at_time(DNSPointer(SERVICE, _PTR, _IN, _PTR_SECONDS, name), 0)
-            elif self._unanswered[name] > _MOST_UNANSWERED:
+            elif self._unanswered[name] > _MAX_UNANSWERED_QUERIES:
                 self._forget(name)
         for asker in self._askers:
             asker.async_send(question)
@@ -286,7 +286,7 @@ class LocalDiscovery(RecordUpdateListener):
 
     def _begin_resolving(self, zeroconf: Zeroconf, name: str) -> None:
         is_running = bool(self._askers)
-        if is_running and name not in self._own_names and len(self._tasks) < _MOST_WAITING:
+        if is_running and name not in self._own_names and len(self._tasks) < _MAX_PENDING_RESOLVES:
             self._tasks.begin(self._resolve(zeroconf, name))
 
     async def _resolve(self, zeroconf: Zeroconf, name: str) -> None:
@@ -343,7 +343,7 @@ def reachable(*adapters: Sequence[str]) -> list[str]:
 def interface_addresses_6() -> list[str]:
     """Some IPv6 addresses at which others may reach this machine: neither loopback nor of one link alone, and
     few enough to leave room for those of IPv4."""
-    return [one for adapter in ifaddr.get_adapters() for one in _addresses_6(adapter)][:_MOST_ANNOUNCED_6]
+    return [one for adapter in ifaddr.get_adapters() for one in _addresses_6(adapter)][:_MAX_ANNOUNCED_IPV6]
 
 
 def _own_subnets() -> list[Subnet]:
@@ -388,7 +388,7 @@ def read_announcement(
         return not is_near, address.startswith(_LINK_LOCAL), is_ipv6(address), address
 
     usable.sort(key=rank)
-    return FoundInstance(name, tuple(usable[:_MOST_ADDRESSES]), info.port, blinded) if usable else None
+    return FoundInstance(name, tuple(usable[:_MAX_ADDRESSES]), info.port, blinded) if usable else None
 
 
 def _is_dialled(address: str, *, loopback: bool) -> bool:

@@ -34,7 +34,7 @@ _GATHER_SECONDS = 1.0
 """Time for further peers to show their clocks, which may contradict the first."""
 _CATCH_UP_SECONDS = 30.0
 _AT_ONCE = 50
-_MOST_NAMED = 5
+_MAX_NAMED_ITEMS = 5
 _MEMBERS = "a change of members or readers"
 _SUBJECTS = {"profile": "your name", "vouch": "a vouch", "grant": _MEMBERS, "departure": _MEMBERS}
 
@@ -69,10 +69,10 @@ class Redating:
         def work(db: sqlite3.Connection) -> list[Alert]:
             items = future_items(db, env, now)
             names = [_SUBJECTS[kind] for kind in future_kinds(db, env, now) if kind in _SUBJECTS]
-            names += (_called(db, item) for item in items[:_MOST_NAMED])
+            names += (_called(db, item) for item in items[:_MAX_NAMED_ITEMS])
             if not names or (view.neighbours == {view.me} and len(devices_of(db, view.me)) < 2):
                 return self._old_peers(db, now + REFUSED_AHEAD_MS)
-            more = f" and {len(items) - _MOST_NAMED} more" if len(items) > _MOST_NAMED else ""
+            more = f" and {len(items) - _MAX_NAMED_ITEMS} more" if len(items) > _MAX_NAMED_ITEMS else ""
             named = ", ".join(dict.fromkeys(names)) + more
             if off:
                 advice = "correct the clock that is wrong; pkn then sends them again"

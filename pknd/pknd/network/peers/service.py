@@ -38,8 +38,8 @@ from pknd.network.channel.tunnels import ProxyFailed
 from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.discovery_timer import RECHECK_SECONDS, WAITING_SECONDS, DiscoveryTimer
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.lookout import RECHECK_SECONDS, WAITING_SECONDS, Lookout
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
@@ -53,8 +53,8 @@ from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import PeerRow, SavedBook, add_address, left, met, peers, save_book
 from pknd.storage.store.social.people import author_of, devices_of
 
-_LEAST_CHARS = 8
-_MOST_NAMED = 3
+_MIN_PREFIX_CHARS = 8
+_MAX_NAMED_PEERS = 3
 CONNECT_SECONDS = 10.0
 
 
@@ -71,7 +71,7 @@ class PeerDirectory:
         dialer: Dialer,
         discovery: LocalDiscovery,
         candidates: NeighbourCandidates,
-        lookout: Lookout,
+        discovery_timer: DiscoveryTimer,
         *,
         reachability: Callable[[], Reachability],
         meeting_problem: Callable[[DeviceId], str | None],
@@ -84,7 +84,7 @@ class PeerDirectory:
         self._dialer = dialer
         self._discovery = discovery
         self._candidates = candidates
-        self._lookout = lookout
+        self._discovery_timer = discovery_timer
         self.reachability = reachability
         self._meeting_problem = meeting_problem
 
@@ -95,7 +95,7 @@ class PeerDirectory:
         return tuple(join_address(one, self._network.port) for one in hosts)
 
     async def peers(self) -> Peers:
-        self._lookout.renew()
+        self._discovery_timer.renew()
         return await self.network()
 
     async def network(self) -> Peers:
@@ -115,12 +115,12 @@ class PeerDirectory:
             return alerts
         stale = self._env.monotonic() - WAITING_SECONDS
         if any(not t.is_blocked or (t.heard or 0) < stale for t in self._dialer.unreached().values()):
-            self._lookout.renew(RECHECK_SECONDS)
+            self._discovery_timer.renew(RECHECK_SECONDS)
         near = self._unreached(only_faults=True)
         names = [
             f"{peer.name or 'a computer'} at {peer.address_book[0].address}" for peer in near or unreached
         ]
-        text = f"seen on this network, but not reached: {short_list(names, _MOST_NAMED)}"
+        text = f"seen on this network, but not reached: {short_list(names, _MAX_NAMED_PEERS)}"
         cure = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
         return [
             Alert("blocked-neighbour", text, cure) if near else Alert("unreached-neighbour", text, hint=cure)
@@ -148,16 +148,18 @@ class PeerDirectory:
 
     async def peer(self, ref: str) -> Peer:
         """Find a device by the beginning of its key, by its name, or by its person."""
-        self._lookout.renew()
+        self._discovery_timer.renew()
         everybody, text = await self._read(), ref.casefold()
-        matching = [peer for peer in everybody if len(text) >= _LEAST_CHARS and peer.device.startswith(text)]
+        matching = [
+            peer for peer in everybody if len(text) >= _MIN_PREFIX_CHARS and peer.device.startswith(text)
+        ]
         matching = matching or await self._named(ref, everybody)
         if not matching:
-            if re.fullmatch(f"[0-9a-f]{{{_LEAST_CHARS},}}", text):
+            if re.fullmatch(f"[0-9a-f]{{{_MIN_PREFIX_CHARS},}}", text):
                 raise DomainError(
                     ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS)
                 )
-            hint = f"type a name, or {_LEAST_CHARS} or more characters of a device"
+            hint = f"type a name, or {_MIN_PREFIX_CHARS} or more characters of a device"
             raise DomainError(
                 ErrorCode.BAD_REFERENCE, f"no peer is called {ref!r}", Notice(hint, NextStep(Step.LIST_PEERS))
             )

@@ -9,13 +9,13 @@ import struct
 from collections.abc import Callable
 from ipaddress import IPv4Address
 
-from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, Refused, Route
+from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, Refused, RouterAddresses
 
 SERVER_PORT = 5351
 NONCE_BYTES = 12
 _WAITS_SECONDS = (0.25, 0.5, 1.0)
 """After each try. The RFCs allow for a minute, but a router that is one hop away answers at once or never."""
-_MOST_BYTES = 1100
+_MAX_REPLY_BYTES = 1100
 _REPLY = 0x80
 _NOT_SPOKEN = 1
 """The result "unsupported version", in both protocols."""
@@ -42,7 +42,9 @@ class Pcp:
 
     name = "PCP"
 
-    def __init__(self, route: Route, port: int, nonce: bytes, server_port: int = SERVER_PORT) -> None:
+    def __init__(
+        self, route: RouterAddresses, port: int, nonce: bytes, server_port: int = SERVER_PORT
+    ) -> None:
         self._server = (route.router, server_port)
         self._client = _IPV4_MAPPED + IPv4Address(route.local).packed
         self._port = port
@@ -69,7 +71,7 @@ class NatPmp:
 
     name = "NAT-PMP"
 
-    def __init__(self, route: Route, port: int, server_port: int = SERVER_PORT) -> None:
+    def __init__(self, route: RouterAddresses, port: int, server_port: int = SERVER_PORT) -> None:
         self._server = (route.router, server_port)
         self._port = port
 
@@ -99,7 +101,7 @@ async def _exchange(server: tuple[str, int], request: bytes, is_whole: Callable[
             await loop.sock_sendall(udp, request)
             try:
                 async with asyncio.timeout(wait):
-                    reply = await loop.sock_recv(udp, _MOST_BYTES)
+                    reply = await loop.sock_recv(udp, _MAX_REPLY_BYTES)
             except TimeoutError:
                 continue
             if len(reply) < 4 or reply[0] != request[0] or reply[3] == _NOT_SPOKEN:

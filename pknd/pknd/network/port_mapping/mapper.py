@@ -19,7 +19,7 @@ from pknd.network.port_mapping.router import (
     NoAnswer,
     NoOuterAddress,
     Refused,
-    Route,
+    RouterAddresses,
     default_route,
 )
 from pknd.social.trust.view import CurrentView
@@ -31,7 +31,7 @@ from pknd.storage.store.social.people import devices_of
 
 AGAIN_SECONDS = 600.0
 """Between two requests, whatever the answer was. A router that restarts forgets its leases."""
-_LEAST_SECONDS = 30.0
+_MIN_RENEWAL_SECONDS = 30.0
 _CLOSE_SECONDS = 1.0
 """The daemon's end waits no longer for the router."""
 _FIRST_SECONDS = 8.0
@@ -68,7 +68,7 @@ class PortMapper:
         self._config = config
         self._port = port
         self._nonce = random_bytes(NONCE_BYTES)
-        self._route: Route | None = None
+        self._route: RouterAddresses | None = None
         self._open: tuple[MappingClient, Lease] | None = None
         self._wake = changes.wakeup(Topic.SETTINGS)
         self._is_needed = is_needed
@@ -136,7 +136,7 @@ class PortMapper:
                     log.event("network.port", address=address, method=self.method, problem=self.problem)
                     self._changes.tell(Topic.PORT)
                 due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
-                await self._wake.wait(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS))
+                await self._wake.wait(min(max(due, _MIN_RENEWAL_SECONDS), AGAIN_SECONDS))
         finally:
             await self._close()
 
@@ -176,7 +176,7 @@ class PortMapper:
             return
         self._open, self.problem = None, problem
 
-    async def _wanted_route(self) -> Route | None:
+    async def _wanted_route(self) -> RouterAddresses | None:
         """Find the route whose router is to be asked, if any is."""
         settings = self._config.config
         host = None if settings.listen.host is None else ip_address(settings.listen.host)
@@ -187,7 +187,7 @@ class PortMapper:
             return None
         return route if host is None or host.is_unspecified or str(host) == route.local else None
 
-    async def _clients(self, route: Route) -> AsyncIterator[MappingClient]:
+    async def _clients(self, route: RouterAddresses) -> AsyncIterator[MappingClient]:
         if self._open is not None:
             yield self._open[0]
         yield Pcp(route, self._port(), self._nonce)

@@ -25,7 +25,7 @@ class NoOuterAddress(Refused):
 
 
 @value_class
-class Route:
+class RouterAddresses:
     """IPv4 addresses of the router, and of this machine as the router sees it."""
 
     router: str
@@ -53,7 +53,7 @@ class MappingClient(Protocol):
     async def close(self, lease: Lease) -> None: ...
 
 
-def default_route() -> Route | None:
+def default_route() -> RouterAddresses | None:
     """Find the way to the internet; None without one. Blocks."""
     try:
         router = system.gateway()
@@ -62,6 +62,6 @@ def default_route() -> Route | None:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             # This sends nothing. It only lets the system choose the address.
             probe.connect((router, 1))
-            return Route(router, probe.getsockname()[0])
+            return RouterAddresses(router, probe.getsockname()[0])
     except OSError:
         return None

@@ -17,17 +17,24 @@ from async_upnp_client.search import SsdpSearchListener
 from async_upnp_client.utils import CaseInsensitiveDict
 from yarl import URL
 
-from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, NoOuterAddress, Refused, Route
+from pknd.network.port_mapping.router import (
+    LEASE_SECONDS,
+    Lease,
+    NoAnswer,
+    NoOuterAddress,
+    Refused,
+    RouterAddresses,
+)
 
 _GATEWAY = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """Devices of version 2 answer to this as well."""
 _SEARCHES, _SEARCH_SECONDS = 3, 1
 _SECONDS = 20.0
 """For all requests together. Small routers take a second for each of their descriptions."""
-_MOST_BYTES = 256 * 1024
+_MAX_RESPONSE_BYTES = 256 * 1024
 """A description has some 20 KiB."""
 _PORT_TAKEN, _ONLY_PERMANENT = 718, 725
-_MOST_TRIES = 8
+_MAX_TRIES = 8
 """Other machines of the household may have the same port, and then the next ones."""
 
 # The library logs a network that has gone as an error. That is normal on a laptop, and ends in NoAnswer.
@@ -39,7 +46,7 @@ class Upnp:
 
     name = "UPnP"
 
-    def __init__(self, route: Route, port: int) -> None:
+    def __init__(self, route: RouterAddresses, port: int) -> None:
         self._route = route
         self._port = port
         self._service: UpnpService | None = None
@@ -58,7 +65,7 @@ class Upnp:
 
     async def _add(self, service: UpnpService, port: int) -> int:
         seconds = LEASE_SECONDS
-        for _ in range(_MOST_TRIES):
+        for _ in range(_MAX_TRIES):
             try:
                 await service.async_call_action(
                     "AddPortMapping",
@@ -136,7 +143,7 @@ class RouterRequester(UpnpRequester):
             body = bytearray()
             async for piece in response.content.iter_any():
                 body += piece
-                if len(body) > _MOST_BYTES:
+                if len(body) > _MAX_RESPONSE_BYTES:
                     raise NoAnswer("its answer is too long")
             return HttpResponse(response.status, response.headers, body.decode("utf-8", "replace"))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.people import Found
 from pkn_protocol.reach.addresses import is_beside
-from pkn_protocol.reach.hashes import sought_hash
+from pkn_protocol.reach.hashes import lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.route import Way, contact_of
@@ -15,9 +15,9 @@ from pknd.network.reach.memory import Memory
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
-_MOST_TAKEN = 2 * m.MOST_COLLEAGUES
+_MAX_ACCEPTED_ADDRESSES = 2 * m.MAX_COLLEAGUES
 """Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
-_TURN_SECONDS, _MOST_TURNS = 1.0, 60
+_TURN_SECONDS, _MAX_COUNTED_MEMBERS = 1.0, 60
 """The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
 _ENOUGH = 8
 """With so many connected colleagues the other addresses stay in reserve. Each connection costs idle CPU."""
@@ -100,7 +100,7 @@ class ColleagueAddresses:
         members = max(
             (len(people) for connection in self._agreed for people in self._common(connection)), default=1
         )
-        pause = _TURN_SECONDS * min(members, _MOST_TURNS)
+        pause = _TURN_SECONDS * min(members, _MAX_COUNTED_MEMBERS)
         if self._since is None:
             self._since = now
         elif now >= self._since + pause:
@@ -113,13 +113,13 @@ class ColleagueAddresses:
         if not self._agreed.get(connection):
             return ()
         found = self._fitting(connection, tuple(self._memory.listed.items()))
-        found.sort(key=lambda one: sought_hash(one[0].author, connection.peer.transcript))
-        return tuple(found[: m.MOST_COLLEAGUES])
+        found.sort(key=lambda one: lookup_hash(one[0].author, connection.peer.transcript))
+        return tuple(found[: m.MAX_COLLEAGUES])
 
     def _take(self, connection: Connection, present: m.Present) -> None:
         for named in self._fitting(connection, present.colleagues):
             taken = self._taken.setdefault(connection.peer.author, set())
-            if named not in taken and len(taken) < _MOST_TAKEN:
+            if named not in taken and len(taken) < _MAX_ACCEPTED_ADDRESSES:
                 taken.add(named)
                 self._memory.named.update([named])
                 self._waiting.append(named)

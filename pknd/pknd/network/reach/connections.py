@@ -17,13 +17,13 @@ from pknd.network.reach.friends import Friends
 from pknd.network.reach.requests import Declined, Requests
 from pknd.network.reach.sockets import connect, show_ticket
 
-MOST_INTRODUCERS = 3
+MAX_INTRODUCERS = 3
 """Friends who are asked for one connection."""
 _LOCAL_SECONDS = 1.5
 """A listener on the local network that is silent for so long is behind a firewall."""
 
 
-class Connections:
+class SocketOpener:
     """Opener of sockets that end at a peer's listener, whichever side dials. Methods raise OSError."""
 
     def __init__(
@@ -43,7 +43,7 @@ class Connections:
                 return await self._beside(connection)
             except OSError as error:
                 problem = error
-        for friend in self._friends.present().get(contact_of(connection.peer), [])[:MOST_INTRODUCERS]:
+        for friend in self._friends.present().get(contact_of(connection.peer), [])[:MAX_INTRODUCERS]:
             with contextlib.suppress(OSError):
                 return await self._pipe(friend, m.Relay(connection.peer.device))
         raise problem

@@ -116,7 +116,7 @@ class Direct:
                     punch_targets(mine, meet.offer),
                     self._dials(contact, mine, meet.offer, local=itself),
                 )
-            wait = min(m.MOST_WAIT_MS, meet.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
+            wait = min(m.MAX_WAIT_MS, meet.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
             task = self._tasks.begin(self._be_met(contact, mine, targets, dials, wait))
             task.add_done_callback(lambda _: reserved.close())
             stack.pop_all()

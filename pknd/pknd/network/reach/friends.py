@@ -6,7 +6,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.control.people import Trust
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.reach.addresses import is_loopback
-from pkn_protocol.reach.hashes import invitation_handle, sought_hash
+from pkn_protocol.reach.hashes import invitation_handle, lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
 from pknd.network.reach.memory import Memory
@@ -32,7 +32,7 @@ class Friends:
         """Own invitations, until when (ms) each admits a guest, and into which circle."""
         self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
-        self._sought: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
+        self._lookup_hashes: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
         """The people sought at each peer, and their hashes. Each event asks for those of all peers."""
 
     @property
@@ -114,26 +114,26 @@ class Friends:
             handle
             for handle, (until, circle) in self._handles.items()
             if now < until and self.may_bring_guests(connection, circle)
-        )[-m.MOST_GUESTS :]
+        )[-m.MAX_GUESTS :]
 
     def seek_at(self, connection: Connection) -> m.Seek:
         """Say what this machine asks of a peer."""
         wanted, transcript = self.wanted_through(connection), connection.peer.transcript
-        if connection not in self._sought or self._sought[connection][0] != wanted:
-            self._sought[connection] = (
+        if connection not in self._lookup_hashes or self._lookup_hashes[connection][0] != wanted:
+            self._lookup_hashes[connection] = (
                 wanted,
-                tuple(sorted(sought_hash(author, transcript) for author in wanted)),
+                tuple(sorted(lookup_hash(author, transcript) for author in wanted)),
             )
-        guests = tuple(sought_hash(guest, transcript) for guest in self._memory.guests if guest in wanted)
-        people = self._sought[connection][1]
-        return m.Seek(people[: m.MOST_SOUGHT], guests[-m.MOST_GUESTS :], self.handles_at(connection))
+        guests = tuple(lookup_hash(guest, transcript) for guest in self._memory.guests if guest in wanted)
+        people = self._lookup_hashes[connection][1]
+        return m.Seek(people[: m.MAX_LOOKUP_HASHES], guests[-m.MAX_GUESTS :], self.handles_at(connection))
 
     def note(self, connection: Connection, present: m.Present) -> None:
         self._reports[connection] = present
 
     def forget(self, connection: Connection) -> None:
         self._reports.pop(connection, None)
-        self._sought.pop(connection, None)
+        self._lookup_hashes.pop(connection, None)
 
     def reports(self) -> list[tuple[Connection, m.Present]]:
         """List what introducers have last said, helpers first and then the nearest."""

@@ -12,7 +12,7 @@ from pknd.network.reach.meetings import Meetings
 from pknd.social.circles.holders import present_copies
 from pknd.storage.store.contents.circle_contents import stated_copies
 
-_MOST_DIALLED = 4
+_MAX_DIALLED_HOLDERS = 4
 _PATIENCE_SECONDS = 5.0
 
 
@@ -28,7 +28,7 @@ async def reach_holder(meetings: Meetings, record: Record) -> None:
         return
     present = meetings.friends.present()
     contacts.sort(key=lambda one: one not in present)
-    tries = [meetings.tasks.begin(reach_device(meetings, one)) for one in contacts[:_MOST_DIALLED]]
+    tries = [meetings.tasks.begin(reach_device(meetings, one)) for one in contacts[:_MAX_DIALLED_HOLDERS]]
     # The download then tells the user that nobody has the file.
     with suppress(TimeoutError):
         async with asyncio.timeout(_PATIENCE_SECONDS):

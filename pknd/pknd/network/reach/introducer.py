@@ -7,7 +7,7 @@ from hmac import compare_digest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import as_observed, is_public
-from pkn_protocol.reach.hashes import handle_proof, sought_hash
+from pkn_protocol.reach.hashes import handle_proof, lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.base.tasks import Tasks
@@ -77,7 +77,9 @@ class Introducer:
         # A peer on the local network is behind the same router as this machine.
         seen = connection.address if is_public(connection.address) else self._addresses.router()
         listeners = self._addresses.open_listeners() if trusts else ()
-        return m.Present(contacts[: m.MOST_PRESENT], seen, listeners, trusts, self._config.config.helper)
+        return m.Present(
+            contacts[: m.MAX_PRESENT_CONTACTS], seen, listeners, trusts, self._config.config.helper
+        )
 
     async def introduce(self, connection: Connection, request: m.Introduce) -> m.Arranged:
         """Pass an offer on, and return the other side's; raises Declined."""
@@ -85,7 +87,7 @@ class Introducer:
         if other is None or not self._may_meet(connection, other):
             raise Declined
         self._pairs.take((connection.peer.author, request.device))
-        wait_ms = min(m.MOST_WAIT_MS, round((connection.rtt_ms or 0) / 2))
+        wait_ms = min(m.MAX_WAIT_MS, round((connection.rtt_ms or 0) / 2))
         meet = m.Meet(as_observed(request.offer, connection.address), contact_of(connection.peer), wait_ms)
         reply = await self._requests.ask(other, meet)
         return m.Arranged(offer=as_observed(reply.offer, other.address))
@@ -150,4 +152,4 @@ class Introducer:
         if wishes is None:
             return False
         named = wishes.people if self._serves(other) else wishes.guests
-        return sought_hash(other.peer.author, connection.peer.transcript) in named
+        return lookup_hash(other.peer.author, connection.peer.transcript) in named

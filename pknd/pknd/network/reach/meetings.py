@@ -21,7 +21,7 @@ from pknd.network.channel.route import contact_of
 from pknd.network.peers.dial_outcome import delay_seconds, is_refusal
 from pknd.network.peers.dial_plan import DIALS_AT_ONCE, REFUSED_SECONDS, SHORT_SECONDS
 from pknd.network.peers.dialer import Dialer
-from pknd.network.reach.connections import MOST_INTRODUCERS, Connections
+from pknd.network.reach.connections import MAX_INTRODUCERS, SocketOpener
 from pknd.network.reach.direct import Direct
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.memory import Memory
@@ -59,7 +59,7 @@ class Meetings:
     friends: Friends
     memory: Memory
     direct: Direct
-    connections: Connections
+    connections: SocketOpener
     tasks: Tasks
     wake: Callable[[], None]
     _plans: dict[m.Contact, _Plan] = field(default_factory=dict)
@@ -111,7 +111,7 @@ class Meetings:
             return
         plan.failures = plan.failures + 1 if now - connection.since < SHORT_SECONDS else 0
         refused = connection.ended is not None and is_refusal(connection.ended.code)
-        pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.env.chance())
+        pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.env.random())
         plan.due, plan.upgrades = now + pause + self._first_pause(connection.peer.device), 0
 
     def retry_all(self) -> None:
@@ -130,7 +130,7 @@ class Meetings:
         return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
 
     async def _try(self, contact: m.Contact, plan: _Plan) -> None:
-        due, pause = plan.due, delay_seconds(plan.failures + 1, self.env.chance())
+        due, pause = plan.due, delay_seconds(plan.failures + 1, self.env.random())
         try:
             if not self.network.is_connected(contact.device):
                 await self._meet(contact, plan)
@@ -153,7 +153,7 @@ class Meetings:
     async def _meet(self, contact: m.Contact, plan: _Plan) -> None:
         # Each round begins with another friend, so that those who fail do not hide the others.
         turn = plan.failures % max(1, len(plan.introducers))
-        for friend in (plan.introducers[turn:] + plan.introducers[:turn])[:MOST_INTRODUCERS]:
+        for friend in (plan.introducers[turn:] + plan.introducers[:turn])[:MAX_INTRODUCERS]:
             try:
                 await self._meet_through(friend, contact)
             except (OSError, ChannelError) as error:

@@ -14,7 +14,7 @@ from pknd.storage.store.settings import REACH
 
 UNPUNCHABLE_MS = 24 * 3_600_000
 """Routers are seldom replaced, but laptops move."""
-_MOST_ENTRIES = 256
+_MAX_ENTRIES = 256
 
 
 class Memory:
@@ -25,11 +25,11 @@ class Memory:
         """People who joined by an invitation with introducers, the latest last."""
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
         """People whose invitation the user accepted, each with one of its introducers."""
-        self.listed: FIFOCache[Contact, Endpoint] = FIFOCache(_MOST_ENTRIES)
+        self.listed: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Colleagues who let this machine name their address to others."""
-        self.named: FIFOCache[Contact, Endpoint] = FIFOCache(_MOST_ENTRIES)
+        self.named: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Addresses that colleagues have named."""
-        self._unpunchable: FIFOCache[DeviceId, int] = FIFOCache(_MOST_ENTRIES)
+        self._unpunchable: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
         self._env = env
         self._saved: dict[str, Any] | None = None
         """None until the facts are loaded. A write before that would erase them."""
@@ -66,8 +66,8 @@ class Memory:
 
     def _encoded(self) -> dict[str, Any]:
         return {
-            "guests": [guest.hex() for guest in self.guests[-_MOST_ENTRIES:]],
-            "inviters": [[inviter.hex(), friend.hex()] for inviter, friend in self.inviters[-_MOST_ENTRIES:]],
+            "guests": [guest.hex() for guest in self.guests[-_MAX_ENTRIES:]],
+            "inviters": [[inviter.hex(), friend.hex()] for inviter, friend in self.inviters[-_MAX_ENTRIES:]],
             "listed": [[one.device.hex(), one.author.hex(), *at] for one, at in self.listed.items()],
             "named": [[one.device.hex(), one.author.hex(), *at] for one, at in self.named.items()],
             "unpunchable": [[device.hex(), at] for device, at in self._unpunchable.items()],

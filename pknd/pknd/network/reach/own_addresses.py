@@ -69,7 +69,7 @@ class OwnAddresses:
         # The user may have forwarded the port by hand, so the router's address is worth a try.
         guessed = [*hosts, *(str(one.ip) for one in self.interfaces if local)]
         listeners = dict.fromkeys((*self.open_listeners(), *((host, self._network.port) for host in guessed)))
-        return m.Offer(port, hosts, tuple(listeners)[: m.MOST_LISTENERS])
+        return m.Offer(port, hosts, tuple(listeners)[: m.MAX_LISTENERS])
 
     def _seen(self, *, from_outside: bool) -> str | None:
         votes = Counter(

@@ -18,7 +18,7 @@ from pknd.network.reach.service import Reach
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
-_MOST_NAMED = 3
+_MAX_NAMED_INTRODUCERS = 3
 
 
 @value_class
@@ -76,7 +76,7 @@ class ReachReport:
         if NoticeCode.SECOND_ROUTER.marks(problem):
             forward = "ask your provider for a public address or IPv6"
         if introducers:
-            names = short_list(introducers, _MOST_NAMED)
+            names = short_list(introducers, _MAX_NAMED_INTRODUCERS)
             is_slow = friends.goes_direct and any(
                 connection.is_relayed for connection in self.network.connections.values()
             )

@@ -19,7 +19,7 @@ BURST, RATE = 128, 4.0
 """Requests of one device at once, and a second after that. More is a fault, so this side sends half."""
 ANSWER_SECONDS = 4.0
 """For each connection that a request travels over."""
-_MOST_TRACKED = 4096
+_MAX_BUCKETS = 4096
 _WORDS = {
     m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
     m.ReachState.BUSY: "too many connections at the moment",
@@ -42,7 +42,7 @@ class RateLimit:
         self._burst = burst
         self._rate = rate
         self._clock = clock
-        self._buckets: LRUCache[Hashable, Bucket] = LRUCache(_MOST_TRACKED)
+        self._buckets: LRUCache[Hashable, Bucket] = LRUCache(_MAX_BUCKETS)
 
     def take(self, key: Hashable) -> None:
         """Count one use; raises Declined if it is one too many."""

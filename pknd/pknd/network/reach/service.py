@@ -21,7 +21,7 @@ from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.colleagues import ColleagueAddresses
-from pknd.network.reach.connections import Connections
+from pknd.network.reach.connections import SocketOpener
 from pknd.network.reach.direct import Direct
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.introducer import Introducer
@@ -35,11 +35,11 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
-_LEAST_PAUSE_SECONDS = 0.1
+_MIN_INTERVAL_SECONDS = 0.1
 """Changes are gathered for so long, so that a flood of them costs no more than a few."""
 _STRANGER_BURST, _STRANGER_RATE = 16, 0.1
 """Messages of an untrusted device that are acted upon at once. Further ones wait for the next turn."""
-_MOST_PAUSE_SECONDS = 30.0
+_MAX_INTERVAL_SECONDS = 30.0
 """Some changes come without an event: an invitation expires."""
 
 
@@ -80,7 +80,7 @@ class Reach:
         self.public = PublicAddresses(env, config, network, friends, dialer, {})
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
         self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
-        self.connections = connections = Connections(network, friends, direct, requests, tasks)
+        self.connections = connections = SocketOpener(network, friends, direct, requests, tasks)
         self.meetings = Meetings(
             env, people, network, dialer, friends, memory, direct, connections, tasks, self._wake.set
         )
@@ -102,9 +102,9 @@ class Reach:
                 self._tasks.begin(self.public.take())
             self._tasks.begin(self.memory.save())
             pauses = self.meetings.begin_due(), self._colleagues.dial_due(self._clock())
-            pause = min(filter(None, (*pauses, _MOST_PAUSE_SECONDS)))
-            await asyncio.sleep(_LEAST_PAUSE_SECONDS)
-            if not await self._wake.wait(pause - _LEAST_PAUSE_SECONDS):
+            pause = min(filter(None, (*pauses, _MAX_INTERVAL_SECONDS)))
+            await asyncio.sleep(_MIN_INTERVAL_SECONDS)
+            if not await self._wake.wait(pause - _MIN_INTERVAL_SECONDS):
                 # Temporary IPv6 addresses change while the network stays the same.
                 await self.addresses.read_interfaces()
 

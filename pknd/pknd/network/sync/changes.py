@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.teams.changes import verified_changes
 from pkn_protocol.teams.disputes import void_host
-from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.tasks import Tasks
@@ -39,7 +39,7 @@ from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import note_refuser, refusers
 from pknd.storage.store.social.teams import team_of
 
-_MOST_BYTES = MOST_CHANGES * 1024
+_MAX_ANSWER_BYTES = MAX_CHANGES * 1024
 """Of one answer. A usual change has 450 bytes."""
 _ENTRY_BYTES = 128
 """Counted for each message, block and key, so that tiny ones are bounded too."""
@@ -143,8 +143,8 @@ class ChangeExchange:
         )
         for blocks in in_parts(whole.blocks):
             yield m.Changes(blocks, more=True)
-        for at in range(0, len(whole.keys), m.MOST_FETCHED):
-            yield m.Changes(keys=whole.keys[at : at + m.MOST_FETCHED], more=True)
+        for at in range(0, len(whole.keys), m.MAX_FETCHED_RECORDS):
+            yield m.Changes(keys=whole.keys[at : at + m.MAX_FETCHED_RECORDS], more=True)
         yield m.Changes(member=whole.member)
 
     async def pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> bool:
@@ -161,7 +161,7 @@ class ChangeExchange:
         async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(connection, asyncio.Lock()), place:
             team, request = await self._env.store.read(lambda db: team_of(db, circle)), m.Pull(circle)
             if team is not None and author in team.people:
-                request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MOST_PROOFS :])
+                request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MAX_PROOFS :])
             try:
                 pulled = await asyncio.to_thread(
                     self._verified, circle, team, await _replies(connection, request)
@@ -256,7 +256,7 @@ async def _replies(connection: Connection, request: m.Pull) -> list[m.Changes]:
             if not isinstance(reply, m.Changes):
                 return []
             size += sum(map(len, reply.blocks)) + _ENTRY_BYTES * (1 + len(reply.blocks) + len(reply.keys))
-            if size > _MOST_BYTES:
+            if size > _MAX_ANSWER_BYTES:
                 raise BadField("the answer is too long")
             found.append(reply)
     return found

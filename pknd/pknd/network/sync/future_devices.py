@@ -17,7 +17,7 @@ from pknd.social.circles.legacy.abilities import Ability, lacks
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import get
 
-_MOST_OF_AUTHOR = 256
+_MAX_RECORDS_PER_AUTHOR = 256
 _PAUSE_SECONDS = 0.25
 """Between two messages, which keeps them within the peer's budget."""
 
@@ -33,7 +33,7 @@ async def push_future_devices(
         await peer.devices_due.wait()
         ahead = await env.store.read(partial(_ids_after, time=comparison_instant(env.now())))
         for author in filter(is_exchanged, ahead):
-            if ids := [cid for cid in ahead[author][:_MOST_OF_AUTHOR] if cid not in sent]:
+            if ids := [cid for cid in ahead[author][:_MAX_RECORDS_PER_AUTHOR] if cid not in sent]:
                 sent.update(ids)
                 for part in in_parts(await env.store.read(partial(_blocks, ids=ids))):
                     await peer.connection.send(Push(pair.hash(author), part))

@@ -31,7 +31,7 @@ from pknd.storage.store.social.teams import (
     circle_people,
 )
 
-_MOST_STORED = 16
+_MAX_GRANTS_PER_BUNDLE = 16
 """Grants that are tried for one bundle: enough for 2,048 devices."""
 
 
@@ -128,7 +128,7 @@ class GrantKeeper:
             rows = db.execute(
                 "SELECT block FROM record WHERE kind = 'grant' AND author = ?"
                 " AND scope NOT IN (SELECT tag FROM epoch) ORDER BY time DESC LIMIT ?",
-                (author, _MOST_STORED),
+                (author, _MAX_GRANTS_PER_BUNDLE),
             ).fetchall()
             for record in (decode_record(block) for (block,) in reversed(rows)):
                 if not (is_named(record) or is_void(db, record)):

@@ -11,7 +11,7 @@ from dataclasses import field
 from itertools import chain
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.channel.messages import MOST_FETCHED
+from pkn_protocol.channel.messages import MAX_FETCHED_RECORDS
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.circles import CannotOpen, EpochKey, open_unverified
 from pkn_protocol.records.codec import (
@@ -27,8 +27,8 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.recovery import BLOCKED
+from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pkn_protocol.records.relayed import KIND as RELAYED
-from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.trust.quotas import Caps, Quota
 from pkn_protocol.values import dataclass, value_class
@@ -56,7 +56,7 @@ NOT_WANTED = "not wanted"
 
 
 @dataclass(slots=True)
-class Taken:
+class IngestResult:
     """What became of a batch: `added` are records that travel, standing ones first; `known` were held
     already; `unknown` are blocks by devices that are not known (yet). `fault`: a block is no valid record;
     the others were stored. `retracted` counts retracted public items, which need no refusal."""
@@ -83,7 +83,7 @@ class Checked:
     """A batch before it is stored. `taken` tells of the records that did not pass."""
 
     passed: Sequence[Arrival]
-    taken: Taken
+    taken: IngestResult
 
 
 class Intake:
@@ -118,7 +118,7 @@ class Intake:
         blocks: Sequence[bytes],
         wanted: Callable[[AuthorId], bool],
         may_bring: Callable[[bytes, Record], bool] = lambda tag, inner: True,
-    ) -> Taken:
+    ) -> IngestResult:
         """Store what is wanted and valid, in one transaction."""
         return await self.keep(await self.check(blocks, wanted, may_bring))
 
@@ -129,7 +129,7 @@ class Intake:
         may_bring: Callable[[bytes, Record], bool],
     ) -> Checked:
         """Find what is wanted and valid, and store nothing. `may_bring` judges sealed records."""
-        taken = Taken()
+        taken = IngestResult()
         checked: list[Arrival] = []
         for one in await asyncio.to_thread(self._sift, blocks, wanted, taken):
             if one.inner is None or may_bring(scope_of(one.record), one.inner):
@@ -138,14 +138,14 @@ class Intake:
                 taken.refuse(one.record.id, "not of this circle")
         return Checked(checked, taken)
 
-    async def keep(self, checked: Checked) -> Taken:
+    async def keep(self, checked: Checked) -> IngestResult:
         """Store the records that passed a check, in one transaction."""
         if checked.passed:
             await self._store(checked.passed, checked.taken)
         return checked.taken
 
     def _sift(
-        self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken
+        self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: IngestResult
     ) -> list[Arrival]:
         """One thread for all steps: a single new record would mostly wait for its turn."""
         # Large batches that decode side by side end together, and leave the other core idle until then.
@@ -159,7 +159,7 @@ class Intake:
         checked.sort(key=lambda one: _turn(one.record))
         return checked
 
-    async def _store(self, checked: Sequence[Arrival], taken: Taken) -> None:
+    async def _store(self, checked: Sequence[Arrival], taken: IngestResult) -> None:
         now, near = self._env.now(), self._near()
 
         def work(db: sqlite3.Connection) -> None:
@@ -178,7 +178,7 @@ class Intake:
                 elif outcome.status is Status.KNOWN:
                     taken.known.append(one.record.id)
                 elif outcome.status is Status.RETRACTED and outcome.by is not None:
-                    if one.cited.kind in (*SAID_KINDS, HIDDEN) or outcome.reason == DROPPED:
+                    if one.cited.kind in (*ABOUT_OR_RELAYED_KINDS, HIDDEN) or outcome.reason == DROPPED:
                         # Released programs keep these, and would offer them again.
                         taken.refuse(one.record.id, "taken back")
                     elif one.inner is not None:
@@ -196,9 +196,11 @@ class Intake:
             if any(record.author in lead_quota.leads for record in taken.added):
                 taken.people_changed |= lead_quota.keep(db)
 
-        await self._env.store.write(work, large=len(checked) > MOST_FETCHED)
+        await self._env.store.write(work, large=len(checked) > MAX_FETCHED_RECORDS)
 
-    def _within_caps(self, db: sqlite3.Connection, checked: Sequence[Arrival], taken: Taken) -> list[Arrival]:
+    def _within_caps(
+        self, db: sqlite3.Connection, checked: Sequence[Arrival], taken: IngestResult
+    ) -> list[Arrival]:
         check, fitting = CapCheck(db, self._caps), []
         # The user may have blocked somebody while the batch was verified.
         blocked = {one for (one,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))}
@@ -226,7 +228,7 @@ def _decoded(
     blocks: Sequence[bytes],
     epochs: Mapping[bytes, EpochKey],
     wanted: Callable[[AuthorId], bool],
-    taken: Taken,
+    taken: IngestResult,
 ) -> Iterator[Arrival]:
     """Decode records, and open those whose key is here. No signature is verified yet."""
     for block in blocks:
@@ -248,7 +250,7 @@ def _layers(one: Arrival) -> tuple[Record, ...]:
     return (one.record,) if one.inner is None else (one.record, one.inner)
 
 
-def _is_valid(one: Arrival, verdicts: Sequence[Sequence[bool]], taken: Taken) -> bool:
+def _is_valid(one: Arrival, verdicts: Sequence[Sequence[bool]], taken: IngestResult) -> bool:
     """Judge by the signatures of all `_layers`; what is wrong is noted in `taken`."""
     try:
         for record, valid in zip(_layers(one), verdicts, strict=True):
@@ -277,7 +279,7 @@ def _fault(error: Exception) -> ChannelError:
     return ChannelError(CloseCode.BAD_RECORD, f"a record that is not valid: {error}")
 
 
-def _new(db: sqlite3.Connection, blocks: Sequence[bytes], taken: Taken) -> list[bytes]:
+def _new(db: sqlite3.Connection, blocks: Sequence[bytes], taken: IngestResult) -> list[bytes]:
     """Those that are not held; a few reads spare many signatures."""
     ids = [dag_cbor_cid(block) for block in blocks]
     held = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}

@@ -23,7 +23,7 @@ from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.social.circles import Epoch
 from pknd.storage.store.store import Store
 
-MOST_SENT = 20_000
+MAX_RETRACTIONS = 20_000
 """The newest ones. Nothing tells which of them the peer has, so each connection carries them again."""
 _PAUSE_SECONDS = 0.25
 """Between two messages, which keeps them within the peer's budget."""
@@ -70,5 +70,5 @@ def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> 
         DELETING_KINDS,
     )
     with closing(rows):
-        found = dict(islice(((cid, block) for cid, tag, block in rows if tag in tags), MOST_SENT))
+        found = dict(islice(((cid, block) for cid, tag, block in rows if tag in tags), MAX_RETRACTIONS))
     return set(found), [block for cid, block in found.items() if cid not in sent]

@@ -15,7 +15,7 @@ from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import PassedOn
 
-MOST_WAITING = 1024
+MAX_QUEUED_MESSAGES = 1024
 """Messages for a peer that reads slowly; beyond them pushes are left out, which a comparison makes up for."""
 PROOFS_SECONDS = 2.0
 """Wait for a new peer's first want. pknd sends it at once; a program that only reads blocks may send none."""
@@ -48,7 +48,7 @@ class SyncPeer:
 
     def put(self, effect: Send | Close) -> bool:
         """Have it sent in its turn. False: it may be left out, and was."""
-        if isinstance(effect, Send) and effect.droppable and len(self._out) >= MOST_WAITING:
+        if isinstance(effect, Send) and effect.droppable and len(self._out) >= MAX_QUEUED_MESSAGES:
             return False
         self._out.append(effect)
         self._filled.set()

@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
-from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress, Stored
+from pkn_protocol.sync.facts import Circle, Circles, ConnectionInfo, Horizon, Progress, Stored
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pkn_protocol.trust.leads import Partners
@@ -34,7 +34,7 @@ from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
 from pknd.network.sync.future_devices import push_future_devices
 from pknd.network.sync.grants import GrantKeeper
-from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken, may_bring
+from pknd.network.sync.intake import NO_ROOM, Checked, IngestResult, Intake, may_bring
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
 from pknd.network.sync.peer import SyncPeer
 from pknd.network.sync.shares import Shares
@@ -66,11 +66,11 @@ REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
 _LONGEST_SLEEP_S = 60.0
 """The clock may be set meanwhile, and the time that the machine named has then come earlier."""
-_BURST_GAP_S, _MOST_GAPS = 0.5, 10
+_BURST_GAP_S, _MAX_BURST_WAITS = 0.5, 10
 """A burst of vouches ends with such a gap, or after the time of so many."""
-_MOST_KEEPING = 64
+_MAX_BATCH_WRITES = 64
 """Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
-_MOST_OPENING = 4
+_MAX_GRANT_WRITES = 4
 """The same for grants. Any stranger can send them, so they take no room from batches."""
 
 
@@ -82,7 +82,7 @@ class Sync:
         self._people = people
         self._network = network
         self.shares = Shares(people, max_disk, env.now)
-        self._spreading = TreeSpreading(chance=env.chance)
+        self._spreading = TreeSpreading(chance=env.random)
         self._node = SyncNode(Horizon(env.keys.author, {env.keys.author: 0}), {}, spreading=self._spreading)
         self._grants = GrantKeeper(env, people, self.shares.caps)
         self._epochs: dict[bytes, Epoch] = {}
@@ -91,7 +91,7 @@ class Sync:
         self._numbers = itertools.count(1)
         self._by_connection: dict[Connection, SyncPeer] = {}
         self._served: dict[int, SyncPeer] = {}
-        self.received = Listeners[[Taken, Connection | None]]()
+        self.received = Listeners[[IngestResult, Connection | None]]()
         """Told of the records from a peer or a bundle, once they are on disk."""
         self._wake_at: int | None = None
         self._woken = Wakeup()
@@ -100,8 +100,8 @@ class Sync:
         self._refresh_due = env.store.changes.wakeup(Topic.FLOORS)
         self._refreshing = asyncio.Lock()
         self._keeping = Tasks()
-        self._room_to_keep = asyncio.Semaphore(_MOST_KEEPING)
-        self._room_to_open = asyncio.Semaphore(_MOST_OPENING)
+        self._room_to_keep = asyncio.Semaphore(_MAX_BATCH_WRITES)
+        self._room_to_open = asyncio.Semaphore(_MAX_GRANT_WRITES)
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
@@ -152,7 +152,7 @@ class Sync:
         ]
         self._do(self._node.published(others, self._env.now()))
 
-    async def take_packed(self, blocks: Sequence[bytes], packer: AuthorId) -> Taken:
+    async def take_packed(self, blocks: Sequence[bytes], packer: AuthorId) -> IngestResult:
         """Store records of a file that somebody has packed, by the rules for a peer of that person."""
         view = self._people.view
         if packer not in view.former | view.trusted | view.blocked | {view.me}:
@@ -350,7 +350,7 @@ class Sync:
         connection = peer.connection.peer
         self._served[peer.conn] = peer
         pair = PairKey.of(self._env.keys.device_key, connection.device)
-        meeting = Meeting(
+        meeting = ConnectionInfo(
             connection.device,
             connection.author,
             peer.connection.outbound,
@@ -517,11 +517,11 @@ class Sync:
         note_failure("receiving", error)
         self._answer(effect, e.NotStored())
 
-    async def _tell_arrival(self, taken: Taken, connection: Connection | None) -> None:
+    async def _tell_arrival(self, taken: IngestResult, connection: Connection | None) -> None:
         if taken.added:
             await self.received.tell(taken, connection)
 
-    async def _note_people(self, taken: Taken) -> None:
+    async def _note_people(self, taken: IngestResult) -> None:
         if taken.people_changed:
             await self._people.refresh()
             await self.people_changed()
@@ -532,11 +532,11 @@ class Sync:
         """Compute the trust graph once for a burst of vouches."""
         while True:
             await self._vouched.wait()
-            for _ in range(_MOST_GAPS):
+            for _ in range(_MAX_BURST_WAITS):
                 if not await self._vouched.wait(0, gather=_BURST_GAP_S):
                     break
             # Nothing else would repeat this, and a withdrawn vouch would count on.
-            await kept_up("trust", partial(self._note_people, Taken(people_changed=True)))
+            await kept_up("trust", partial(self._note_people, IngestResult(people_changed=True)))
 
     def _note_removals(self, records: Sequence[Record]) -> None:
         view = self._people.view
@@ -664,7 +664,7 @@ class Sync:
         return found
 
 
-def _outcome(taken: Taken) -> Stored:
+def _outcome(taken: IngestResult) -> Stored:
     return Stored(
         added=tuple(map(facts_of, taken.added)),
         known=tuple(taken.known),
@@ -676,5 +676,5 @@ def _outcome(taken: Taken) -> Stored:
     )
 
 
-def _has_vouch(taken: Taken) -> bool:
+def _has_vouch(taken: IngestResult) -> bool:
     return any(record.kind == "vouch" for record in taken.cited)

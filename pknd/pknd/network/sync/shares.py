@@ -28,7 +28,7 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.records.retention import lift_floors
 
-MOST_STRANGERS = 1024
+MAX_STRANGERS = 1024
 """The longest unseen is forgotten then, as its records are when room is needed. With more of them a
 stranger's share would be of no use."""
 PAUSE_MS = 3_600_000
@@ -40,7 +40,7 @@ class StrangersMet:
     """Strangers who share the room for strangers' records. Bounded, since anybody can make new keys."""
 
     def __init__(self) -> None:
-        self._met: LRUCache[AuthorId, None] = LRUCache(MOST_STRANGERS)
+        self._met: LRUCache[AuthorId, None] = LRUCache(MAX_STRANGERS)
 
     def __len__(self) -> int:
         return len(self._met)
@@ -66,7 +66,7 @@ class Shares:
         self._people = people
         self._max_disk = max_disk
         self._now = now
-        self._paused: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MOST_STRANGERS)
+        self._paused: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MAX_STRANGERS)
         """The start of each pause, and the circumstances whose change ends it."""
 
     def quota(self, author: AuthorId) -> Quota | None:

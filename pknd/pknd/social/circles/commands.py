@@ -29,7 +29,7 @@ from pknd.storage.store.settings import CORRECTED
 from pknd.storage.store.social.teams import known_circle
 
 
-class People(CurrentView, Protocol):
+class PeopleCallbacks(CurrentView, Protocol):
     """The methods of the people service that circles call, declared here to avoid an import cycle."""
 
     online: Callable[[], frozenset[AuthorId]]
@@ -44,7 +44,7 @@ class CircleCommands:
     def __init__(
         self,
         env: Environment,
-        people: People,
+        people: PeopleCallbacks,
         *,
         # Syncs a circle's member list with the connected members, and returns the members reached.
         compare: Callable[[str], Awaitable[set[AuthorId]]],

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Iterable
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.teams.changes import Mailbox, Remove
+from pkn_protocol.teams.changes import Remove, SetMailbox
 from pkn_protocol.teams.team import Team
 from pknd.storage.store.settings import CONFIRMED
 from pknd.storage.store.social.teams import team_of
@@ -17,7 +17,7 @@ def pending_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[C
     outer = team_of(db, team.follows) if team.follows else team
     if outer is None or not outer.mailbox or me not in team.people or len(team.people) == 1:
         return {}
-    since = min(one.time for one, _ in outer.log.admin_acts(Mailbox))
+    since = min(one.time for one, _ in outer.log.admin_acts(SetMailbox))
     return {
         one.id: act.person
         for one, act in team.log.acts(Remove)

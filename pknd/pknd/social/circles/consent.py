@@ -15,7 +15,7 @@ from pknd.social.trust.audiences import full_circle_name
 from pknd.social.trust.member_names import with_key
 from pknd.social.trust.view import PeopleView
 
-_MOST_NAMED = 20
+_MAX_LISTED_NAMES = 20
 """Maximum number of names in one list of a prompt. The rest appear as "and N more"."""
 
 
@@ -101,4 +101,4 @@ def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorI
 
 
 def few(names: Sequence[str]) -> str:
-    return short_list(names, _MOST_NAMED)
+    return short_list(names, _MAX_LISTED_NAMES)

@@ -29,7 +29,7 @@ from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import forget_changes, refusers
 from pknd.storage.store.social.teams import arrivals_of, team_of, teams
 
-_MOST_NAMED = 5
+_MAX_LISTED_NAMES = 5
 
 
 def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[tuple[Change, Remove]]:
@@ -120,7 +120,7 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
     story = "; ".join(
         f"{_named(view, team, [remover])} removed "
         + _named(view, team, (act.person for one, act in dispute if one.author == remover))
-        for remover in sorted({one.author for one, _ in dispute})[:_MOST_NAMED]
+        for remover in sorted({one.author for one, _ in dispute})[:_MAX_LISTED_NAMES]
     )
     is_fresh = is_recent([one.id for one, _ in dispute])
     if not team.admins and (is_in or is_fresh):
@@ -139,4 +139,4 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
 
 def _named(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
     names = sorted(name_in_team(view, team, one) for one in set(people))
-    return short_list(names, _MOST_NAMED)
+    return short_list(names, _MAX_LISTED_NAMES)

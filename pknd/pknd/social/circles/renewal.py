@@ -17,7 +17,7 @@ from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
 from pknd.storage.store.social.teams import roster_circles
 
-MOST_REMOVALS = 5
+MAX_DEVICE_REMOVALS = 5
 """Limit on the key rotations that one other person's removed devices cause within `REMOVALS_MS`."""
 REMOVALS_MS = 30 * 24 * 3_600_000
 
@@ -27,13 +27,13 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
         return []
-    # Skip people who recently removed `MOST_REMOVALS` devices or more, since those may be fake.
+    # Skip people who recently removed `MAX_DEVICE_REMOVALS` devices or more, since those may be fake.
     rows = db.execute(
         "SELECT author, device FROM device_retraction WHERE author NOT IN ("
         " SELECT author FROM device_retraction WHERE author <> ? AND renewed > max(0, ?)"
         " GROUP BY author HAVING count(DISTINCT device) >= ?"
         ") GROUP BY author, device HAVING NOT max(renewed)",
-        (me, env.now() - REMOVALS_MS, MOST_REMOVALS),
+        (me, env.now() - REMOVALS_MS, MAX_DEVICE_REMOVALS),
     )
     # Wait for all records of the removal of the user's own device, or a thief could choose the readers.
     return [

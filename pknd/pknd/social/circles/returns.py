@@ -13,7 +13,7 @@ from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.settings import RETURNING
 
-_MOST_ALERTS = 5
+_MAX_ALERTS = 5
 """Maximum number of rejoin requests per circle in the status report. The circle's details list them all."""
 
 
@@ -54,7 +54,7 @@ def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         )
         for circle in view.circles.values()
         for name in [circle_label(view, circle)]
-        for person in returning(db, view, circle)[:_MOST_ALERTS]
+        for person in returning(db, view, circle)[:_MAX_ALERTS]
     ]
 
 

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import ADMIN, READER, ROLES, WRITER, Add, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
-from pknd.social.circles.commands import People, stored
+from pknd.social.circles.commands import PeopleCallbacks, stored
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.legacy.abilities import Ability, lacking
 from pknd.social.circles.membership import Membership, find_own_circle, membership
@@ -34,7 +34,7 @@ from pknd.storage.environment import Environment
 class Roles:
     """The command `pkn circle role`."""
 
-    def __init__(self, env: Environment, people: People, circles: NamedCircles) -> None:
+    def __init__(self, env: Environment, people: PeopleCallbacks, circles: NamedCircles) -> None:
         self._env, self._people, self._circles = env, people, circles
 
     async def set_role(self, ref: str, request: RoleRequest) -> Circle:

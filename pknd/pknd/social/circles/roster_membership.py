@@ -14,7 +14,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.membership import mark
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import MOST_MEMBERS, NamedCircle
+from pkn_protocol.records.rosters import MAX_MEMBERS, NamedCircle
 from pkn_protocol.teams.changes import Add, Link
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -54,7 +54,7 @@ class RosterMembership:
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         circle, members = self.circle, self.circle.last.members
-        if len(circle.members.union(people)) > MOST_MEMBERS:
+        if len(circle.members.union(people)) > MAX_MEMBERS:
             return self.as_team(db, env).add(db, env, view, people, how)
         names = None if how.name is None else {people[0]: how.name}
         if names and not how.past and people[0] in circle.people:
@@ -78,7 +78,7 @@ class RosterMembership:
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
-        needs = f"a second admin, a reader, a mailbox, or more than {MOST_MEMBERS} members,"
+        needs = f"a second admin, a reader, a mailbox, or more than {MAX_MEMBERS} members,"
         if env.store.pause.is_on:
             raise conflict(f"{needs} must wait while sharing is paused", "review this computer's state first")
         if lacking(db, [env.keys.author], Ability.TEAM_LOG):
@@ -135,7 +135,7 @@ class RosterMembership:
 
     def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
         circle = self.circle
-        if len(circle.members | {add.person}) <= MOST_MEMBERS:
+        if len(circle.members | {add.person}) <= MAX_MEMBERS:
             members = {**circle.last.members, add.person: circle.last.start}
             names = {add.person: add.name} if add.name else {}
             return JoinState.ADMITTED, write_roster(db, env, circle.name, members, begin=False, names=names)

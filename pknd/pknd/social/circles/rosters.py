@@ -45,7 +45,7 @@ from pknd.storage.store.social.circles import (
 from pknd.storage.store.social.people import claimed_names, device_block, opinions
 from pknd.storage.store.social.teams import roster_circles
 
-MOST_CIRCLES = 256
+MAX_CIRCLES = 256
 """Limit on stored circles. Above it, only trusted people can add the user to another circle."""
 _FIELD_BYTES = 64
 """Space reserved in a roster for encoding the field `names`."""
@@ -260,7 +260,7 @@ def take_rosters(
     new = False
     for record, roster in found:
         circle = circles[roster.circle]
-        has_room = circle.owner in welcome or len(circles) <= MOST_CIRCLES
+        has_room = circle.owner in welcome or len(circles) <= MAX_CIRCLES
         if circle.id not in known and not (me in circle.people and has_room):
             continue
         if ingest(db, record, now=now).status not in (Status.ADDED, Status.KNOWN):

@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import (
-    MOST_MEMBERS,
+    MAX_MEMBERS,
     named_circle,
 )
 from pkn_protocol.teams.sections import followed_team
@@ -63,11 +63,11 @@ class NamedCircles(SectionCommands, Participation):
             # One of this name may have been deleted: its earlier epochs are not for the new members.
             number = next_number(rostered_circles(db).get(audience))
             opt_into_circle(db, audience)
-            members = dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number)
+            members = dict.fromkeys(people if len(people) <= MAX_MEMBERS else (), number)
             return write_roster(db, self._env, name, members, begin=True, start=number)
 
         await self.announce(audience, await self._env.store.write(work))
-        if len(people) > MOST_MEMBERS:
+        if len(people) > MAX_MEMBERS:
             await self.add(name, replace(request, past=True, name=None, yes=True))
         return await self.circle(name)
 

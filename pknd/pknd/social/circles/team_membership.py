@@ -14,9 +14,9 @@ from pkn_protocol.invitations.links import link_key
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import MOST_MEMBERS
+from pkn_protocol.records.rosters import MAX_MEMBERS
 from pkn_protocol.teams.changes import READER, Act, Add, Former, Link, Remove
-from pkn_protocol.teams.log import MOST_PEOPLE
+from pkn_protocol.teams.log import MAX_PEOPLE
 from pkn_protocol.teams.team import Team, readers_of
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -181,9 +181,9 @@ class TeamMembership:
     def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
         """Add an invited guest, unless the circle is full."""
         people = self.team.people | {add.person}
-        ends_rosters = has_rosters(self.team) and len(people) - 1 > MOST_MEMBERS
+        ends_rosters = has_rosters(self.team) and len(people) - 1 > MAX_MEMBERS
         # Only the user decides to leave earlier programs behind.
-        if len(people) > MOST_PEOPLE or (ends_rosters and lacking(db, people, Ability.TEAM_LOG)):
+        if len(people) > MAX_PEOPLE or (ends_rosters and lacking(db, people, Ability.TEAM_LOG)):
             return JoinState.FULL, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
@@ -278,8 +278,8 @@ def removal_rule(strict: bool) -> str:
 
 
 def check_size(people: int) -> None:
-    if people > MOST_PEOPLE:
-        raise DomainError(ErrorCode.TOO_MANY, f"a team has at most {MOST_PEOPLE} people", "make a second one")
+    if people > MAX_PEOPLE:
+        raise DomainError(ErrorCode.TOO_MANY, f"a team has at most {MAX_PEOPLE} people", "make a second one")
 
 
 def conflict(message: str, hint: str | NextStep) -> DomainError:

@@ -13,10 +13,10 @@ from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import WITNESS_MS, Judgement, is_witness, judge, must_tell, void_host
-from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
+from pkn_protocol.teams.log import MAX_CHANGES, ORIGINAL, ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
-from pknd.social.circles.rosters import MOST_CIRCLES
+from pknd.social.circles.rosters import MAX_CIRCLES
 from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_upkeep import ABSENCE_MS, compared_at, is_behind, note_compared
 from pknd.storage.environment import Environment
@@ -34,7 +34,7 @@ from pknd.storage.store.social.teams import (
     team_of,
 )
 
-_MOST_ROOTS = 16
+_MAX_TAKEOVER_OFFERS = 16
 """Limit on the stored offers to take over one circle."""
 
 
@@ -212,9 +212,9 @@ def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) ->
         (log.circle, followed, log.root),
     ).fetchone()
     is_known = known is None or founder in known.people | known.former
-    return is_known and bool(changes + len(log.changes) <= MOST_CHANGES and roots < _MOST_ROOTS)
+    return is_known and bool(changes + len(log.changes) <= MAX_CHANGES and roots < _MAX_TAKEOVER_OFFERS)
 
 
 def _has_room(db: sqlite3.Connection, more: int) -> bool:
     changes, circles = db.execute("SELECT count(*), count(DISTINCT circle) FROM circle_change").fetchone()
-    return bool(changes + more <= MOST_CHANGES and circles < MOST_CIRCLES)
+    return bool(changes + more <= MAX_CHANGES and circles < MAX_CIRCLES)

@@ -24,7 +24,7 @@ from pkn_protocol.teams.changes import (
     epoch_key,
     secret_hash,
 )
-from pkn_protocol.teams.log import MOST_CHANGES, ChangeLog, NotEntitled
+from pkn_protocol.teams.log import MAX_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.departures import write_departure
@@ -36,7 +36,7 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import claimed_names, device_block
 from pknd.storage.store.social.teams import add_changes, add_secret, team_of
 
-MOST_LOSSES = 32
+MAX_LOST_DEVICES = 32
 """Limit on one person's removed devices that force a new key. More are likely meant to flood the log."""
 
 
@@ -71,10 +71,10 @@ class TeamWriter:
             for act in (*_unnoted_losses(db, team), *acts):
                 log = log.signed(act, author=keys.author, key=keys.device_key, time=now)
         except NotEntitled:
-            if len(log.changes) >= MOST_CHANGES:
+            if len(log.changes) >= MAX_CHANGES:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"{team.name} has had {MOST_CHANGES} changes, the maximum",
+                    f"{team.name} has had {MAX_CHANGES} changes, the maximum",
                     "make a new team",
                 ) from None
             raise DomainError(
@@ -146,7 +146,7 @@ def _unnoted_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the members' removed devices that are not in the team's log yet."""
     noted, found = Counter(person for person, _ in team.log.lost), []
     for loss in losses(db, team):
-        if loss.device not in team.log.lost and noted[loss.retraction.author] < MOST_LOSSES:
+        if loss.device not in team.log.lost and noted[loss.retraction.author] < MAX_LOST_DEVICES:
             noted[loss.retraction.author] += 1
             found.append(loss)
     return found

@@ -36,7 +36,7 @@ from pknd.storage.store.records.former_members import (
 from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.settings import UNREAD_WORK
 
-MOST_NAMED = 20
+MAX_LISTED_ENTRIES = 20
 _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
 
 
@@ -59,10 +59,10 @@ def circle_work(
     own = [one.row for one in waiting if one.is_writing and one.stage == Stage.LOCAL]
     single = list(dict.fromkeys([*single, *reversed(own)]))
     withheld, unread = _withheld(db, view, circle), unread_work(db, view, circle)
-    late = [*(_contribution(db, view, one) for one in withheld[:MOST_NAMED]), *unread]
+    late = [*(_contribution(db, view, one) for one in withheld[:MAX_LISTED_ENTRIES]), *unread]
 
     def named(rows: list[int]) -> tuple[Contribution, ...]:
-        found = (get_row(db, row) for row in rows[:MOST_NAMED])
+        found = (get_row(db, row) for row in rows[:MAX_LISTED_ENTRIES])
         return tuple(_contribution(db, view, held.record) for held in found if held is not None)
 
     return CircleWork(
@@ -70,7 +70,7 @@ def circle_work(
         single_total=len(single),
         lost=named(lost),
         lost_total=len(lost),
-        withheld=tuple(sorted(late, key=lambda one: one.kind not in DELETING_KINDS)[:MOST_NAMED]),
+        withheld=tuple(sorted(late, key=lambda one: one.kind not in DELETING_KINDS)[:MAX_LISTED_ENTRIES]),
         withheld_total=len(withheld) + len(unread),
         missing_texts=sum(one.is_head for one in missing_texts(db, [circle])) if copies else 0,
         cut=bool(_cut(db, view, circle)),
@@ -126,7 +126,7 @@ def _seat_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Ale
         ),
     ):
         if people:
-            names = sorted(view.name(one)[0] for one in people)[:MOST_NAMED]
+            names = sorted(view.name(one)[0] for one in people)[:MAX_LISTED_ENTRIES]
             yield Alert(code, f"{text}: {', '.join(names)}")
 
 

@@ -20,7 +20,7 @@ from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.peers import get_peer
 
 NAME_CHARS = 64
-_LEAST_DIGITS = 4
+_MIN_ID_DIGITS = 4
 _THIS = "this"
 
 _UNSEEN_MS = 31 * 86_400_000
@@ -109,7 +109,7 @@ def find_device(known: Sequence[OwnDevice], ref: str) -> OwnDevice:
     """
     text = " ".join(ref.split()).casefold()
     found = [one for one in known if one.name.casefold() == text or (one.this and text == _THIS)]
-    if len(text) >= _LEAST_DIGITS:
+    if len(text) >= _MIN_ID_DIGITS:
         found += [one for one in known if one.id.startswith(text) and one not in found]
     if not found:
         raise DomainError(

@@ -22,7 +22,7 @@ from pknd.social.circles.rosters import without, write_roster
 from pknd.social.people.future_records import CopyWriter, NotRepeated
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row, time_of
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, get, held_of_row, time_of
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import CORRECTED, OWN_STATE
 from pknd.storage.store.social.circles import epoch_of, rosters
@@ -114,7 +114,7 @@ class _Dates:
         return Membership(joined, left)
 
 
-def _last_before(db: sqlite3.Connection, held: Held, roster: Roster, kept: Sequence[Roster]) -> int:
+def _last_before(db: sqlite3.Connection, held: StoredRecord, roster: Roster, kept: Sequence[Roster]) -> int:
     """Find the time of the circle's last rightly dated roster that was stored before this one."""
     grants = (get(db, other.id) for other in reversed(kept) if other.circle == roster.circle)
     return next((grant.record.time for grant in grants if grant and grant.rowid < held.rowid), 0)

@@ -38,7 +38,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import COLUMNS, CORRECTION_MS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, CORRECTION_MS, StoredRecord, get, held_of_row
 from pknd.storage.store.records.refusals import CORRECTED_KINDS
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
@@ -90,7 +90,7 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
     )
     writer, latest = CopyWriter(db, env), env.now() + REFUSED_AHEAD_MS
     copies: dict[Cid, Cid] = {}
-    originals: list[Held] = []
+    originals: list[StoredRecord] = []
     for held in map(held_of_row, rows.fetchall()):
         old = held.record
         if old.by == env.keys.device and (old.time > latest or _follows(old, copies)):
@@ -133,7 +133,7 @@ class CopyWriter:
         self._db, self._env, self._time = db, env, env.now()
         self.written: list[Record] = []
 
-    def write(self, fields: Record, original: Held, time: int | None = None) -> Record:
+    def write(self, fields: Record, original: StoredRecord, time: int | None = None) -> Record:
         """Sign and store a record with the given fields."""
         env, keys = self._env, self._env.keys
         self._time += 1
@@ -162,7 +162,7 @@ class CopyWriter:
             raise NotRepeated
         return record
 
-    def _epochs(self, original: Held) -> list[EpochKey]:
+    def _epochs(self, original: StoredRecord) -> list[EpochKey]:
         tags = self._db.execute(
             "SELECT scope FROM record WHERE inner = ? AND kind = 'sealed'", (original.rowid,)
         )

@@ -31,7 +31,7 @@ class RecordWriter(Protocol):
         body: Body,
         *,
         replaces: tuple[Cid, ...] = (),
-        along: Callable[[sqlite3.Connection], object] | None = None,
+        in_transaction: Callable[[sqlite3.Connection], object] | None = None,
     ) -> object: ...
 
     def announce_wire(self, records: Sequence[Record]) -> None: ...

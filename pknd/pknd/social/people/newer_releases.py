@@ -12,7 +12,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.store.store import Store
 
-_MOST_SKIPPED = 100
+_MAX_SKIPPED_RELEASES = 100
 """Keeps the file of settings short."""
 
 
@@ -36,7 +36,7 @@ class NewerReleases:
     async def dismiss(self) -> None:
         """Skip exactly the releases known now, so that a false high number hides no real one."""
         if releases := sorted(await self._found(), key=release_numbers):
-            await self._config.set("skip_releases", ", ".join(releases[-_MOST_SKIPPED:]))
+            await self._config.set("skip_releases", ", ".join(releases[-_MAX_SKIPPED_RELEASES:]))
 
     async def _found(self) -> dict[str, set[AuthorId]]:
         view = self._people.view

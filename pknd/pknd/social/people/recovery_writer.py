@@ -17,7 +17,7 @@ from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
-from pkn_protocol.records.recovery import KIND, MOST_PARTS, SelfState, recovery_records
+from pkn_protocol.records.recovery import KIND, MAX_PARTS, SelfState, recovery_records
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -38,7 +38,7 @@ LONGEST_WAIT_S = 3600.0
 GROWTH = 1.3
 """The wait grows by this with each record of the last day: ten friends are trusted within minutes, and a loop
 that trusts thousands writes some fifty records a day."""
-_MOST_COUNTED = 64
+_MAX_BACKOFF_EXPONENT = 64
 WITHOUT_CHANGE = 1 / 8
 """The chance that a publication brings a record though nothing has changed."""
 WAIT_FOR_FRIENDS_MS = 7 * 24 * 3_600_000
@@ -68,7 +68,7 @@ class RecoveryWriter:
         while True:
             await self._woken.wait(gather=GATHER_S)
             published, self._published = self._published, set()
-            without_change = self._env.chance() < WITHOUT_CHANGE and await self._is_for_others(published)
+            without_change = self._env.random() < WITHOUT_CHANGE and await self._is_for_others(published)
             await self._keep(without_change=without_change)
 
     async def _keep(self, *, without_change: bool) -> None:
@@ -102,7 +102,7 @@ class RecoveryWriter:
             "SELECT count(*) FROM record WHERE kind = ? AND author = ? AND time > ?",
             (KIND, me, now - _DAY_MS),
         ).fetchone()[0]
-        return float(min(GROWTH ** min(lately, _MOST_COUNTED), LONGEST_WAIT_S))
+        return float(min(GROWTH ** min(lately, _MAX_BACKOFF_EXPONENT), LONGEST_WAIT_S))
 
     def _write(self, db: sqlite3.Connection) -> list[Record]:
         """Write the state, and retract earlier series that are no longer needed."""
@@ -115,7 +115,7 @@ class RecoveryWriter:
             key=env.keys.device_key,
             devices=[env.keys.device, *(one for one in devices_of(db, me) if one != env.keys.device)],
             time=env.now(),
-            replaces=tuple(current_recovery_records(db, me)[:MOST_PARTS]),
+            replaces=tuple(current_recovery_records(db, me)[:MAX_PARTS]),
             seeds=self._seeds(),
             series=series or record_cid(env.random_bytes(KEY_BYTES)),
         )

@@ -25,7 +25,7 @@ from pknd.storage.store.records.removed_devices import remaining_ids
 from pknd.storage.store.social.own_settings import held_settings
 
 _SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
-_MOST_SHOWN = 20
+_MAX_SHOWN_RECORDS = 20
 _TITLE_CHARS = 200
 
 
@@ -47,7 +47,7 @@ class Tally:
     """The records of kinds that a user knows: their number, and those that arrived last."""
 
     count: int = 0
-    last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MOST_SHOWN))
+    last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MAX_SHOWN_RECORDS))
 
     def add(self, record: Record, received: int) -> None:
         if record.kind in _SHOWN_KINDS:

@@ -173,9 +173,15 @@ class People:
         return await self._env.store.read(lambda db: readable(db, view, now=now))
 
     async def trust(
-        self, ref: str, *, petname: str | None, along: Callable[[sqlite3.Connection], None] | None = None
+        self,
+        ref: str,
+        *,
+        petname: str | None,
+        in_transaction: Callable[[sqlite3.Connection], None] | None = None,
     ) -> Person:
-        """Trust a person; without a petname they keep the one that they have. `along` is done in the same
+        """Trust a person; without a petname they keep the one that they have.
+
+        `in_transaction` is done in the same
         transaction.
         """
         author = await self._found(ref)
@@ -205,8 +211,8 @@ class People:
             set_opinion(db, author, Trust.TRUSTED, kept, self._env.now())
             if name is not None:
                 choose_petname(db, author, name)
-            if along is not None:
-                along(db)
+            if in_transaction is not None:
+                in_transaction(db)
             return ended
 
         ended = await self._env.store.write(work)
@@ -298,7 +304,9 @@ class People:
             return False
         before = await self._env.store.read(lambda db: current_vouch(db, me, author))
         replaces = () if before is None else (before,)
-        await self._publisher.write_public("vouch", Vouch(author, False), replaces=replaces, along=work)
+        await self._publisher.write_public(
+            "vouch", Vouch(author, False), replaces=replaces, in_transaction=work
+        )
         return True
 
     async def admit_members(self, circle: str = TRUSTED) -> None:

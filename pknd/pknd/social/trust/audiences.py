@@ -17,7 +17,7 @@ from pknd.social.trust.view import PeopleView
 
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
-_LEAST_CHARS = 8
+_MIN_KEY_CHARS = 8
 _OWNER_CHARS = 14
 _OTHER_OWNER = "(other)"
 """Marks a team that the user is not in, if no owner's name tells it from one of theirs."""
@@ -254,4 +254,4 @@ def _person(view: PeopleView, text: str) -> AuthorId | None:
     except BadId:
         known = {*view.opinions, *view.names, *view.distances}
         found = [one for one in known if did_key(one).removeprefix("did:key:").startswith(start)]
-        return found[0] if len(found) == 1 and len(start) >= _LEAST_CHARS else None
+        return found[0] if len(found) == 1 and len(start) >= _MIN_KEY_CHARS else None

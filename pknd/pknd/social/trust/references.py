@@ -20,7 +20,7 @@ from pknd.storage.store.social.people import (
 )
 
 _BEGINNING = "z6Mk"
-_LEAST_CHARS = 8
+_MIN_KEY_CHARS = 8
 _ME = ("me", "self")
 # What is typed of a key has 8 characters or more; somebody's name with a number at its end is none.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
@@ -49,7 +49,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
         except BadId as error:
             raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is not a person's key: {error}") from error
     start = text.removeprefix("did:key:").removeprefix(_BEGINNING)
-    if len(start) >= _LEAST_CHARS:
+    if len(start) >= _MIN_KEY_CHARS:
         found = [key for key in sorted(everybody) if _begins(key, start)]
         if _DEVICE_KEY.fullmatch(text):
             found = sorted({*found, *map(did_key, authors_of_devices(db, text))})
@@ -74,11 +74,13 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             Notice("use their key", NextStep(Step.NAME_PERSON, {"person": key})),
             tuple(_candidate(view, author) for author in claimed[:10]),
         )
-    if len(start) < _LEAST_CHARS and (start != text or any(_begins(key, start) for key in everybody)):
+    if len(start) < _MIN_KEY_CHARS and (start != text or any(_begins(key, start) for key in everybody)):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{typed!r} is too short for a person's key",
-            Notice(f"type {_LEAST_CHARS} or more characters after {_BEGINNING}", NextStep(Step.LIST_PEOPLE)),
+            Notice(
+                f"type {_MIN_KEY_CHARS} or more characters after {_BEGINNING}", NextStep(Step.LIST_PEOPLE)
+            ),
         )
     raise DomainError(
         ErrorCode.NO_SUCH_PERSON,
@@ -97,7 +99,7 @@ def find_author(
         names = {**names, **view.names}
         start = typed.removeprefix("did:key:").removeprefix(_BEGINNING)
         by_key = [
-            author for author in names if len(start) >= _LEAST_CHARS and _begins(did_key(author), start)
+            author for author in names if len(start) >= _MIN_KEY_CHARS and _begins(did_key(author), start)
         ]
         found = by_key or _claiming(names, typed.strip(" “”").removesuffix(" (claimed)"))
         if error.code is ErrorCode.AMBIGUOUS or not found:
@@ -118,7 +120,7 @@ def _claiming(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
 
 def begins_a_key(db: sqlite3.Connection, name: str, me: AuthorId) -> bool:
     """Tell whether a name is also a prefix of a known person's key."""
-    return len(name) >= _LEAST_CHARS and any(
+    return len(name) >= _MIN_KEY_CHARS and any(
         _begins(did_key(author), name) for author in {*known_authors(db), me}
     )
 
@@ -139,7 +141,7 @@ def looks_like_a_key(name: str) -> bool:
 
 def short_key(author: AuthorId) -> str:
     """Return the prefix of a person's key that tables show. It is long enough to type as a reference."""
-    return did_key(author).removeprefix("did:key:")[: len(_BEGINNING) + _LEAST_CHARS]
+    return did_key(author).removeprefix("did:key:")[: len(_BEGINNING) + _MIN_KEY_CHARS]
 
 
 def _candidate(view: PeopleView, author: AuthorId) -> Candidate:

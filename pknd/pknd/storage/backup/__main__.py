@@ -37,8 +37,8 @@ from pknd.storage.keys.words import locked_backup_alerts
 from pknd.storage.store.engine.lock import HomeLock
 
 _PROGRESS_EVERY_S = 0.2
-_MOST_SECRET = 4096
-_LEAST_PASSPHRASE = 8
+_MAX_SECRET_CHARS = 4096
+_MIN_PASSPHRASE_CHARS = 8
 
 
 def main() -> int:
@@ -84,7 +84,7 @@ def _words_unseen(home: Home) -> dict[str, bool]:
 
 
 def _restore(home: Home, given: argparse.Namespace) -> dict[str, object]:
-    secret = sys.stdin.read(_MOST_SECRET)
+    secret = sys.stdin.read(_MAX_SECRET_CHARS)
     lock = HomeLock(home.folder)
     try:
         done = restore(
@@ -106,14 +106,14 @@ def _set_passphrase(home: Home) -> bool:
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
-    passphrase = sys.stdin.read(_MOST_SECRET).strip("\r\n")
+    passphrase = sys.stdin.read(_MAX_SECRET_CHARS).strip("\r\n")
     if not passphrase:
         remove_backup_passphrase(home.keys)
         return False
-    if len(passphrase) < _LEAST_PASSPHRASE:
+    if len(passphrase) < _MIN_PASSPHRASE_CHARS:
         raise DomainError(
             "bad-request",
-            f"a passphrase has at least {_LEAST_PASSPHRASE} characters",
+            f"a passphrase has at least {_MIN_PASSPHRASE_CHARS} characters",
             "several words are best",
         )
     salt = machine.random_bytes(SALT_BYTES)

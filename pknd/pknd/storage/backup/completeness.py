@@ -17,7 +17,7 @@ from pknd.storage.store.pause import Rollback
 INCOMPLETE = ".incomplete"
 _NOTE_NAME = "backup-lacks.json"
 """A file, since a backup is made beside the daemon, which alone writes to the database."""
-_MOST_NAMED = 3
+_MAX_LISTED_NAMES = 3
 
 
 def incomplete_name(path: Path) -> Path:
@@ -43,7 +43,7 @@ def note_lacking(home: Path, backup: Path, lacking: Sequence[str]) -> None:
     if not lacking:
         note.unlink(missing_ok=True)
         return
-    facts = {"file": str(backup), "count": len(lacking), "names": lacking[:_MOST_NAMED]}
+    facts = {"file": str(backup), "count": len(lacking), "names": lacking[:_MAX_LISTED_NAMES]}
     replace_file(note, json.dumps(facts).encode())
 
 

@@ -33,8 +33,8 @@ FRAME_BYTES = 256 * 1024
 SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES
 _DOMAIN = b"pkn backup v1\n"
 _LENGTH_BYTES = 4
-_MOST_HEADER_BYTES = 2 * RECORD_BYTES
-_MOST_READERS = 2
+_MAX_HEADER_BYTES = 2 * RECORD_BYTES
+_MAX_READERS = 2
 _STREAM = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
 _MORE = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
 _FINAL = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
@@ -190,13 +190,13 @@ def read_header(file: IO[bytes]) -> Header:
     if file.read(len(MAGIC)) != MAGIC:
         raise BackupDamaged("it is not a backup of pkn, or a newer version made it")
     length = int.from_bytes(file.read(_LENGTH_BYTES), "big")
-    if length > _MOST_HEADER_BYTES:
+    if length > _MAX_HEADER_BYTES:
         raise BackupDamaged("its header was changed")
     block = file.read(length)
     try:
-        fields = Fields(decode(block, most_bytes=_MOST_HEADER_BYTES))
+        fields = Fields(decode(block, most_bytes=_MAX_HEADER_BYTES))
         author, time = AuthorId(fields.bytes("author", KEY_BYTES)), fields.integer("time", 0, TIME_MOST)
-        boxes = fields.bytes("keys", BOX_BYTES, _MOST_READERS * BOX_BYTES)
+        boxes = fields.bytes("keys", BOX_BYTES, _MAX_READERS * BOX_BYTES)
         salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
     except (BadEncoding, RecordError):
         raise BackupDamaged("its header was changed, or is cut short") from None
@@ -207,7 +207,7 @@ def read_header(file: IO[bytes]) -> Header:
 def check_origin(header: Header, key: bytes) -> None:
     """Whether a device of the author made this backup. Raises BackupDamaged."""
     try:
-        value = decode(header.signed, most_bytes=_MOST_HEADER_BYTES)
+        value = decode(header.signed, most_bytes=_MAX_HEADER_BYTES)
         fields = Fields(value)
         record = decode_record(fields.bytes("device", 1, RECORD_BYTES))
         signature = fields.bytes("sig", SIGNATURE_BYTES)

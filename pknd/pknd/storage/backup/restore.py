@@ -39,7 +39,7 @@ from pknd.storage.store.sources.kept_back import copy_kept
 from pknd.storage.store.sources.source_files import copy_retracted
 
 _FILE = 1
-_MOST_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
+_MAX_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
 """More are looked at as recovery words first, so that a wrong one is named."""
 
 
@@ -132,7 +132,7 @@ def _key(home: Home, header: Header, secret: str) -> bytes:
     if not secret.strip():
         raise SecretNeeded(passphrase=header.salt is not None)
     wrong: DomainError | None = None
-    if header.salt is None or len(secret.split()) > _MOST_PASSPHRASE_WORDS:
+    if header.salt is None or len(secret.split()) > _MAX_PASSPHRASE_WORDS:
         try:
             reader = Ed25519Key.from_seed(seed_of_words(secret))
         except WrongWords as error:

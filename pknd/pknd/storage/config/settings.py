@@ -43,10 +43,10 @@ _AUTO_SHARE = 10
 _AUTO_LEAST = 2 * _GIB
 _AUTO_MOST = 20 * _GIB
 # Below this not even the summaries of a team fit.
-_LEAST_DISK = 16 * 2**20
+_MIN_DISK_BYTES = 16 * 2**20
 # Below this a block takes longer than its receiver waits.
-_LEAST_RELAY_RATE = 32 * 2**10
-_MOST_DISK = 2**60
+_MIN_RELAY_RATE = 32 * 2**10
+_MAX_DISK_BYTES = 2**60
 AUDIENCES = ("trusted", "public", "private")
 
 
@@ -259,7 +259,7 @@ def _releases(text: str) -> tuple[str, ...]:
 def _size_from(least: int) -> Callable[[str], int]:
     def parse(text: str) -> int:
         size = parse_size(text)
-        if not least <= size <= _MOST_DISK:
+        if not least <= size <= _MAX_DISK_BYTES:
             raise ValueError
         return size
 
@@ -344,7 +344,7 @@ SETTINGS: dict[str, SettingRule] = {
         "the time when they are offline.",
     ),
     "relay_per_second": SettingRule(
-        _size_from(_LEAST_RELAY_RATE),
+        _size_from(_MIN_RELAY_RATE),
         "1 MiB, on a helper 8 MiB",
         "a size of at least 32 KiB",
         'relay_per_second = "4 MiB"',
@@ -383,7 +383,7 @@ SETTINGS: dict[str, SettingRule] = {
         "It decides which other endings of a word are found.",
     ),
     "max_disk": SettingRule(
-        _size_from(_LEAST_DISK),
+        _size_from(_MIN_DISK_BYTES),
         "a tenth of the volume, at least 2 GiB, at most 20 GiB",
         "a size of at least 16 MiB",
         'max_disk = "10 GiB"',

@@ -25,7 +25,7 @@ FINGERPRINT_WORDS = 6
 RECOVERY_WORDS = 24
 _BITS_A_WORD = 11
 _TELLING = 4
-_MOST_NAMED, _MOST_SHOWN = 3, 20
+_MAX_REPORTED_WORDS, _MAX_QUOTED_CHARS = 3, 20
 _PERSONALISATION = b"pkn fingerprint1"
 
 
@@ -56,7 +56,9 @@ def seed_of_words(words: str) -> bytes:
     known = _places()
     wrong = [(place, word) for place, word in enumerate(given, 1) if word not in known]
     if wrong:
-        raise WrongWords("; ".join(map(_unknown_word, wrong[:_MOST_NAMED])), "correct it and try again")
+        raise WrongWords(
+            "; ".join(map(_unknown_word, wrong[:_MAX_REPORTED_WORDS])), "correct it and try again"
+        )
     if len(given) != RECOVERY_WORDS:
         raise WrongWords(
             f"these are {len(given)} words, and recovery words are {RECOVERY_WORDS}",
@@ -77,7 +79,7 @@ def _unknown_word(wrong: tuple[int, str]) -> str:
     near = [one for one in _list().wordlist if len(word) >= _TELLING and one.startswith(word[:_TELLING])]
     near = near or get_close_matches(word, _list().wordlist, n=3, cutoff=0.6)
     meant = f" (did you mean {' or '.join(near)}?)" if near else ""
-    return f'word {place}, "{word[:_MOST_SHOWN]}", is not a recovery word{meant}'
+    return f'word {place}, "{word[:_MAX_QUOTED_CHARS]}", is not a recovery word{meant}'
 
 
 @cache

@@ -10,8 +10,8 @@ from enum import IntEnum
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message
 from pkn_protocol.channel.errors import ChannelError
-from pkn_protocol.live.batches import MOST_DISCARDED, Clock, joined, read_clock, write_clock
-from pkn_protocol.live.tree import Tree
+from pkn_protocol.live.batches import MAX_DISCARDED_TABS, Clock, joined, read_clock, write_clock
+from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.settings import DISCARDED
@@ -69,7 +69,7 @@ def _ids(data: bytes) -> tuple[Cid, ...]:
     return tuple(Cid(data[at : at + _ID_BYTES]) for at in range(0, len(data), _ID_BYTES))
 
 
-def read_tree(db: sqlite3.Connection, number: int) -> Tree | None:
+def read_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
     messages = []
     for (entry,) in db.execute("SELECT entry FROM live_entry WHERE draft = ? ORDER BY position", (number,)):
         # A repair copies entries unchecked.
@@ -77,7 +77,7 @@ def read_tree(db: sqlite3.Connection, number: int) -> Tree | None:
             messages.append(decode_message(entry, Stage.OPEN).message)
     if not messages or not isinstance(messages[0], m.Begin):
         return None
-    tree = Tree(messages[0].start)
+    tree = StepTree(messages[0].start)
     for run in messages:
         if isinstance(run, m.Steps):
             tree.add(run.parent, run.batches)
@@ -117,7 +117,7 @@ def discarded_batches(db: sqlite3.Connection, item: Cid) -> Clock:
 
 
 def note_discarded(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
-    newest = list(joined((discarded_batches(db, item), clock)).items())[-MOST_DISCARDED:]
+    newest = list(joined((discarded_batches(db, item), clock)).items())[-MAX_DISCARDED_TABS:]
     DISCARDED.of(item).put(db, write_clock(dict(newest)))
 
 

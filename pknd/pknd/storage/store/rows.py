@@ -12,7 +12,7 @@ from itertools import chain
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-MOST_VARIABLES = 8_000
+MAX_VARIABLES = 8_000
 """Variables per statement. SQLite allows 32,766, and compiles this many in a millisecond."""
 _ROWS_A_STATEMENT = (256, 32, 4, 1)
 """Few batch sizes, since each is compiled separately and cached with its last values."""
@@ -55,7 +55,7 @@ def select_in(
     db: sqlite3.Connection, statement: str, values: Sequence[object]
 ) -> Iterator[tuple[object, ...]]:
     """Run a statement that ends in `IN` for all values."""
-    for part in parts(values, MOST_VARIABLES):
+    for part in parts(values, MAX_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(part))})", part)
 
 

@@ -23,6 +23,7 @@ from pknd.base.threads import release_free_memory
 from pknd.storage.store.changes import Changes, Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, backup_is_due, remove_unfinished_backups
+from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.database import (
     ALWAYS_CHECKED_BYTES,
     DATABASE_NAME,
@@ -33,7 +34,6 @@ from pknd.storage.store.engine.erasure import IDLE_SECONDS, Eraser
 from pknd.storage.store.engine.maintenance import Closing, Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.readers import ReaderPool
-from pknd.storage.store.engine.soundness import Soundness
 from pknd.storage.store.engine.writer import GroupWriter
 from pknd.storage.store.errors import StoreReplaced, translated
 from pknd.storage.store.index import index
@@ -75,16 +75,16 @@ class Store:
         self.files.remove_unfinished()
         remove_unfinished_backups(home)
         self._connection = connection
-        self._soundness = Soundness(self.path)
+        self._corruption = CorruptionState(self.path)
         self._pages = PageFile(self.path)
-        self._maintenance = Maintenance(self.path, self._pages, self._soundness, now)
-        self._readers = ReaderPool(self.path, self._soundness)
+        self._maintenance = Maintenance(self.path, self._pages, self._corruption, now)
+        self._readers = ReaderPool(self.path, self._corruption)
         self._eraser = Eraser(
             connection,
             self.path,
             self.files,
             self._pages,
-            self._soundness,
+            self._corruption,
             self._maintenance,
             monotonic,
         )
@@ -99,7 +99,7 @@ class Store:
         self._release_at = _MANY_CHANGES
         self._writer = GroupWriter(
             connection,
-            self._soundness,
+            self._corruption,
             before_commit=self._before_commit,
             undone=self.rows.failed,
             after_commit=self._committed,
@@ -166,16 +166,16 @@ class Store:
     @property
     def is_damaged(self) -> bool:
         """Whether this run found damage, which stops all writes."""
-        return self._soundness.damage is not None
+        return self._corruption.damage is not None
 
     @property
     def needs_repair(self) -> bool:
-        return self.is_damaged and not isinstance(self._soundness.damage, StoreReplaced)
+        return self.is_damaged and not isinstance(self._corruption.damage, StoreReplaced)
 
     @property
     def problems(self) -> tuple[str, ...]:
         """Problems that the user must always see, each with its next step."""
-        damage = self._soundness.damage
+        damage = self._corruption.damage
         found = (None if damage is None else damage.line(), self._eraser.problem)
         return tuple(problem for problem in found if problem is not None)
 
@@ -270,7 +270,7 @@ class Store:
             return self._eraser.due_in
         except (sqlite3.Error, OSError) as error:
             # The postings stay searchable, and the next write triggers a retry.
-            told = self._soundness.translated(error)
+            told = self._corruption.translated(error)
             log.event("store.tidying_failed", LogLevel.WARNING, error=str(told))
         return None
 

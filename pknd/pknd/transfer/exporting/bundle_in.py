@@ -21,7 +21,7 @@ from pkn_protocol.records.payload import is_manifest
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.network.contents.awaited_contents import AwaitedContents
-from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
+from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, IngestResult
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
@@ -32,7 +32,7 @@ _SPOILED = "a block with another digest than its name says"
 _UNKNOWN_DEVICE = "signed by a device that is not known"
 _RETRACTED = "retracted"
 
-Take = Callable[[Sequence[bytes], AuthorId], Awaitable[Taken]]
+Take = Callable[[Sequence[bytes], AuthorId], Awaitable[IngestResult]]
 
 
 @dataclass(slots=True)
@@ -105,7 +105,7 @@ class BundleImport:
             left_out,
         )
 
-    async def _take_all(self, records: Sequence[bytes], packer: AuthorId) -> list[tuple[Taken, int]]:
+    async def _take_all(self, records: Sequence[bytes], packer: AuthorId) -> list[tuple[IngestResult, int]]:
         """Store records; those whose author or key became known by them are given once more. Return what
         became of them, with the number of each part."""
         taken = await self._take(records, packer)
@@ -164,7 +164,7 @@ def _packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
     return None
 
 
-def _count_refused(refused: Counter[str], taken: Taken, given: int) -> None:
+def _count_refused(refused: Counter[str], taken: IngestResult, given: int) -> None:
     for reason, ids in taken.refused.items():
         refused[reason] += len(ids)
     refused[_RETRACTED] += taken.retracted

@@ -8,11 +8,11 @@ from dataclasses import replace
 from hashlib import blake2b
 from urllib.parse import urlencode
 
-from pkn_protocol.control.feeds import MOST_ITEMS, FeedChoice
+from pkn_protocol.control.feeds import MAX_ITEMS, FeedChoice
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
+from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
 from pkn_protocol.values import value_class
@@ -50,7 +50,7 @@ def _fits(choice: FeedChoice, item: ItemSummary) -> bool:
 
 
 @value_class
-class Chosen:
+class FeedItems:
     """Items of a feed, newest first. `mark` changes whenever one of them does."""
 
     choice: FeedChoice
@@ -74,7 +74,7 @@ class FeedWriter:
         self.items = items
         self._queries = queries
 
-    async def choose(self, choice: FeedChoice) -> Chosen:
+    async def choose(self, choice: FeedChoice) -> FeedItems:
         """Find the items of a feed.
 
         Raises:
@@ -86,7 +86,7 @@ class FeedWriter:
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         items = tuple(usable[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])
-        return Chosen(choice, items, tuple(cid for one in states for cid in one.readable))
+        return FeedItems(choice, items, tuple(cid for one in states for cid in one.readable))
 
     async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
         """Remember the readers of a feed that is written to a file."""
@@ -97,7 +97,9 @@ class FeedWriter:
         view = self._people.view
         return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
-    async def write(self, chosen: Chosen, address: Address, *, url: str | None = None) -> tuple[bytes, int]:
+    async def write(
+        self, chosen: FeedItems, address: Address, *, url: str | None = None
+    ) -> tuple[bytes, int]:
         """Write a feed, and count its entries. `address`: where contents lie; `url`: where the feed does."""
         renderer = Renderer()
         try:
@@ -133,7 +135,7 @@ class FeedWriter:
                 choice.since,
                 audience,
                 mine=choice.author is None and not choice.everybody,
-                limit=MOST_ITEMS if choice.podcast else choice.limit,
+                limit=MAX_ITEMS if choice.podcast else choice.limit,
             )
             # Newer pictures and documents must not hide a podcast's episodes.
             enough = len(found) + choice.limit
@@ -161,7 +163,7 @@ class FeedWriter:
             choice.author,
             choice.kind,
             choice.since,
-            limit=MOST_HITS,
+            limit=MAX_HITS,
             scope=Scope.LOCAL,
             each=True,
             # The user must be able to foresee what a feed gives out.

@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 NAME_BYTES = 255
 """The maximum on most disks (NAME_MAX)."""
 _ROOM_FOR_NUMBER = 10
-_MOST_ENDING_BYTES = 32
+_MAX_SUFFIX_BYTES = 32
 _FORBIDDEN = re.compile(r'[/\\:*?"<>|]+')
 """Not allowed on Windows or on the disks of most cameras and phones."""
 _RESERVED = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
@@ -31,7 +31,7 @@ def portable_name(name: str, ending: str = "") -> str:
     plain = plain.lstrip("-. ").rstrip(". ")
     if not ending:
         suffix = PurePosixPath(plain).suffix
-        if len(suffix.encode()) <= _MOST_ENDING_BYTES:
+        if len(suffix.encode()) <= _MAX_SUFFIX_BYTES:
             plain, ending = plain.removesuffix(suffix), suffix
     if _RESERVED.match(plain + ending):
         plain = f"_{plain}"

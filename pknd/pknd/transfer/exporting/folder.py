@@ -25,7 +25,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import check_downloaded, unless_absent, unreadable
 from pknd.formats.capture.notes.export_notes import (
-    MOST_NOTE_BYTES,
+    MAX_MANIFEST_BYTES,
     NOTE_NAME,
     ExportNote,
     NotedFields,
@@ -312,7 +312,7 @@ def _read_note(folder: Path) -> ExportNote:
     path = folder / NOTE_NAME
     try:
         with unless_absent(path), open_regular(path) as file:
-            return parse_note(file.read(min(path.stat().st_size, MOST_NOTE_BYTES)))
+            return parse_note(file.read(min(path.stat().st_size, MAX_MANIFEST_BYTES)))
         check_downloaded(path)
     except OSError as error:
         raise DomainError(

@@ -18,11 +18,11 @@ from pkn_protocol.records.paths import FRONT_RANK, TOP, names_in
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_type
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import widest
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, Held, listed, versions
+from pknd.storage.store.records.lookup import Filter, StoredRecord, listed, versions
 from pknd.storage.store.records.places import Place, place_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.imports import import_roots
@@ -69,8 +69,8 @@ def chosen(
     *,
     now: int,
     audience: str | None = None,
-    takes: Callable[[Held], bool] = lambda _: True,
-) -> Iterator[Held]:
+    takes: Callable[[StoredRecord], bool] = lambda _: True,
+) -> Iterator[StoredRecord]:
     """Yield the version that stands for each item that a request means. A person's items are those they own.
 
     `takes` decides on other people's pages of which the person wrote a current version.
@@ -95,7 +95,7 @@ def chosen(
                 yield lead
 
 
-def _all(db: sqlite3.Connection, wanted: Filter) -> Iterator[Held]:
+def _all(db: sqlite3.Connection, wanted: Filter) -> Iterator[StoredRecord]:
     before: tuple[int, int] | None = None
     while batch := listed(db, wanted, limit=_BATCH, before=before):
         yield from batch
@@ -109,7 +109,7 @@ class CoWritten:
         self._earlier = earlier
         self.notes: list[FileNote] = []
 
-    def takes(self, held: Held) -> bool:
+    def takes(self, held: StoredRecord) -> bool:
         if held.record.item_id not in self._earlier:
             self.notes.append(FileNote(body_of(held.record).title, _CO_WRITTEN))
         return held.record.item_id in self._earlier
@@ -122,7 +122,7 @@ class Layout:
     def __init__(self, others: Sequence[str]) -> None:
         self.items: dict[Cid, Exported] = {}
         self.others = others
-        self._names = Names(("",))
+        self._names = FileNameIndex(("",))
         self._numbers: list[Cid] = []
 
     def add(self, one: Exported) -> None:
@@ -143,7 +143,7 @@ class Layout:
 
 def lay_out(
     db: sqlite3.Connection,
-    items: Iterator[Held],
+    items: Iterator[StoredRecord],
     view: PeopleView,
     earlier: Mapping[Cid, str],
     last_copies: set[str],
@@ -188,7 +188,7 @@ def _is_here(db: sqlite3.Connection, item: Cid) -> bool:
     return any(version.head for version in versions(db, item))
 
 
-def described(db: sqlite3.Connection, held: Held, source: Source | None = None) -> Exported:
+def described(db: sqlite3.Connection, held: StoredRecord, source: Source | None = None) -> Exported:
     """Describe an item, without a path yet."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):

@@ -21,10 +21,10 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.saved_pages import SavedPage
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
 from pknd.formats.capture.exports.team_index import INDEX_NAME
 from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
 from pknd.formats.capture.syntax.html_markdown import quoted
 from pknd.library.contents.hidden_comments import insertions_of, own_text
 from pknd.library.contents.reader import ContentReader
@@ -40,7 +40,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get_row, versions
+from pknd.storage.store.records.lookup import StoredRecord, get_row, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
@@ -117,7 +117,7 @@ class MarkdownExport:
         view: PeopleView,
         absent: MissingContents,
         one: Exported,
-        held: Held,
+        held: StoredRecord,
     ) -> None:
         store, item, unshown = self._env.store, body_of(held.record), absent.unshown.get(one.row, "")
         if has_fields(one):
@@ -143,7 +143,7 @@ class MarkdownExport:
         self,
         db: sqlite3.Connection,
         one: Exported,
-        held: Held,
+        held: StoredRecord,
         layout: Layout,
         view: PeopleView,
         unshown: str,
@@ -183,7 +183,7 @@ async def write_items(
     items: Sequence[Exported],
     folder: ExportFolder,
     absent: MissingContents,
-    write: Callable[[Exported, Held], None],
+    write: Callable[[Exported, StoredRecord], None],
 ) -> AsyncGenerator[Progress, None]:
     """Fetch contents, and call `write` in a thread. An item without its content keeps its earlier file."""
 
@@ -209,7 +209,7 @@ async def write_items(
         yield Progress(at + len(batch), len(items), batch[-1].path)
 
 
-def _version(store: Store, one: Exported) -> Held:
+def _version(store: Store, one: Exported) -> StoredRecord:
     held = store.read_now(lambda db: get_row(db, one.row))
     if held is None or not isinstance(held.record.body, Item):
         raise LookupError("it was deleted meanwhile")
@@ -230,7 +230,7 @@ class SharedText(NamedTuple):
     linked: tuple[Cid, ...]
 
 
-def shared_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> SharedText:
+def shared_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord) -> SharedText:
     text, records = "", [held.record]
     if joined := merged_text(db, files, held):
         text, records = joined.text, [version.record for version in reversed(joined.versions)]
@@ -240,7 +240,7 @@ def shared_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> Shared
     return SharedText(text, joined, meant, (*linked_ids(db, held.record), *meant.values()))
 
 
-def _may_name(db: sqlite3.Connection, held: Held, text: str, target: Cid) -> bool:
+def _may_name(db: sqlite3.Connection, held: StoredRecord, text: str, target: Cid) -> bool:
     """Tell whether a link may become a path. That would give away the title of an item for fewer people."""
     if cid_text(target) not in text:
         return True
@@ -248,7 +248,7 @@ def _may_name(db: sqlite3.Connection, held: Held, text: str, target: Cid) -> boo
     return not any(widens(one.record.audience or PUBLIC, readers) for one in versions(db, target))
 
 
-def _fields(one: Exported, held: Held, item: Item, view: PeopleView) -> NotedFields:
+def _fields(one: Exported, held: StoredRecord, item: Item, view: PeopleView) -> NotedFields:
     """The fields of an item. Others' items for some people are private here: an import of the export must
     not give them to the user's own circle."""
     record = held.record

@@ -17,10 +17,10 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.team_index import INDEX_NAME, TeamFile, read_index, write_index
 from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.versions.item_text import merged_text
@@ -28,7 +28,7 @@ from pknd.social.trust.audiences import circles_called, find_circle
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.file_names import FreePaths, portable_name
 from pknd.transfer.exporting.folder import ExportFolder, filling
@@ -106,7 +106,9 @@ class TeamExport:
                 fields = NotedFields(name, "file", PRIVATE)
                 folder.write(part.top + name, None, data, time=self._env.now(), fields=fields)
 
-    def _write(self, folder: ExportFolder, absent: MissingContents, one: Exported, held: Held) -> None:
+    def _write(
+        self, folder: ExportFolder, absent: MissingContents, one: Exported, held: StoredRecord
+    ) -> None:
         store, file, payload = (
             self._env.store,
             self._parts[one.item].files[one.item],
@@ -120,7 +122,9 @@ class TeamExport:
         elif payload is not None and not folder.has(one.path, one.item, size=payload.size, time=one.time):
             write(pieces(store, payload), fields=file.fields)
 
-    def _text(self, one: Exported, held: Held, file: TeamFile, unshown: str, db: sqlite3.Connection) -> bytes:
+    def _text(
+        self, one: Exported, held: StoredRecord, file: TeamFile, unshown: str, db: sqlite3.Connection
+    ) -> bytes:
         shared = shared_text(db, self._env.store.files, held)
         # A path would tell the team the title of a section's page.
         readable = ("", self._parts[one.item].top)

@@ -32,7 +32,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.links import linking_items
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import StoredRecord, versions
 from pknd.storage.store.records.places import FRONT_NAMES, place_of
 from pknd.storage.store.records.remarks import name_of, remarks_on
 from pknd.storage.store.records.states import state_of
@@ -81,7 +81,7 @@ class TeamLayout:
             is_section=followed_team(team) is not None,
         )
 
-    def _add(self, held: Held, free: FreePaths) -> None:
+    def _add(self, held: StoredRecord, free: FreePaths) -> None:
         one, record, body = described(self._db, held), held.record, body_of(held.record)
         place, name = place_of(self._db, one.item), file_name(one)
         is_attached = place is not None and place.is_attached

@@ -20,9 +20,9 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.base.sizes import rounded_size
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
 from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES, ItemKind, ParsedContent
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.failures import FetchError
@@ -45,7 +45,7 @@ from pknd.transfer.feeds.partial_files import PartialFile
 _LIMITS = Limits(most_bytes=4 * 1024**3, seconds=3600)
 """Enough for some hours of film."""
 _TRANSCRIPT_LIMITS = Limits(most_bytes=ANALYSED_TEXT_BYTES)
-_MOST_TRIES = 4
+_MAX_TRIES = 4
 """Connections for one request. A further one follows only if the last has brought more of the file."""
 _PROGRESS_SECONDS = 0.25
 _SUFFIX_CHARS = 6
@@ -129,19 +129,19 @@ class Enclosures:
                 media_type = await self._receive(enclosure.url, wanted, file)
             finally:
                 await asyncio.to_thread(file.close)
-            captured = (
+            parsed = (
                 await asyncio.to_thread(capture_file, path)
                 if file.received and media_type != "text/html"
                 else None
             )
-            if captured and captured.media_type == PLAIN_BYTES:
+            if parsed and parsed.media_type == PLAIN_BYTES:
                 stated = filter(_PLAYED.fullmatch, (media_type, enclosure.media_type))
-                captured = replace(captured, media_type=next(stated, PLAIN_BYTES))
-            if captured is None or _is_mistaken(captured.media_type, enclosure):
+                parsed = replace(parsed, media_type=next(stated, PLAIN_BYTES))
+            if parsed is None or _is_mistaken(parsed.media_type, enclosure):
                 problem = f"{url.host} did not send the recording"
                 raise DomainError(ErrorCode.NOT_CAPTURED, problem, "open its link in a browser")
-            captured = replace(captured, is_copied=True)
-            return await self._publish(wanted, captured, wanted.title, _file_name(enclosure))
+            parsed = replace(parsed, is_copied=True)
+            return await self._publish(wanted, parsed, wanted.title, _file_name(enclosure))
         finally:
             if file.version is None or not 0 < file.received < file.version.size:
                 await asyncio.to_thread(file.discard)
@@ -159,7 +159,7 @@ class Enclosures:
             except FetchError as error:
                 if file.version is None or not file.received or error.code == ErrorCode.TOO_LARGE:
                     raise
-                if file.received <= before or tries == _MOST_TRIES:
+                if file.received <= before or tries == _MAX_TRIES:
                     kept = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
                     hint = f"download it again to go on; {kept} are kept"
                     raise DomainError(error.code, error.message, hint) from error
@@ -179,18 +179,18 @@ class Enclosures:
             text = await asyncio.to_thread(decode_html, answer.data or b"", answer.charset)
             if await asyncio.to_thread(read_transcript, text, "text/plain"):
                 data = text.encode("utf-8", "replace")
-                captured = Captured(ItemKind.FILE, title, "text/plain", text, data=data, size=len(data))
+                parsed = ParsedContent(ItemKind.FILE, title, "text/plain", text, data=data, size=len(data))
                 name = "transcript.vtt" if text.lstrip().startswith("WEBVTT") else "transcript.srt"
-                return await self._publish(wanted, captured, title, name)
+                return await self._publish(wanted, parsed, title, name)
             problem = DomainError(
                 ErrorCode.NOT_CAPTURED, f"{web_address(url).host} did not send a transcript"
             )
         raise problem
 
-    async def _publish(self, wanted: _Wanted, captured: Captured, title: str, name: str) -> Record:
-        captured = replace(captured, kind=ItemKind.FILE, title=title, name=name)
-        draft = UnsignedVersion(captured, PRIVATE, expires=wanted.entry.expires)
-        [made] = await self._publisher.publish([draft.stating(links=(wanted.entry.item_id,))])
+    async def _publish(self, wanted: _Wanted, parsed: ParsedContent, title: str, name: str) -> Record:
+        parsed = replace(parsed, kind=ItemKind.FILE, title=title, name=name)
+        draft = UnsignedVersion(parsed, PRIVATE, expires=wanted.entry.expires)
+        [made] = await self._publisher.publish([draft.with_fields(links=(wanted.entry.item_id,))])
         return made.record
 
 

@@ -13,13 +13,13 @@ from pkn_protocol.records.feed_entries import EntryMark, entry_mark
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
-from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
-from pknd.formats.media.feed_facts import MOST_ENTRIES, Enclosure, FeedEntry, FeedFacts
-from pknd.library.publishing.publisher import Made, UnsignedVersion
+from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedEntry, FeedFacts
+from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.own_circles import PRIVATE
@@ -40,7 +40,7 @@ from pknd.storage.store.sources.feeds import (
 )
 from pknd.transfer.feeds.identity import held_copy, is_unchanged, keyed, listed_entries
 
-_LEAST_BETWEEN_MS = 6 * 3600 * 1000
+_MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
 _RENEWED_AT = 8
 """An entry that the feed still lists is kept on when this part of its time is left."""
@@ -84,11 +84,11 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     known: list[StoredEntry] = []
     enclosures = []
     title = clipped(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
-    listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
+    listed = keyed(db, listed_entries(facts, lambda one: parse_entry_content(one, feed, facts)), before)
     # An old entry without a row may have expired or been deleted, unless it was old when the feed was added.
     # Release 0.6 left those out.
-    never_taken = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][MOST_ENTRIES:]
-    old = set(facts.entries[MOST_ENTRIES:] if before else ()).difference(never_taken)
+    never_taken = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][MAX_ENTRIES:]
+    old = set(facts.entries[MAX_ENTRIES:] if before else ()).difference(never_taken)
     for guid, (one, last) in listed.items():
         address, digest = one.address, one.digest
         same = elsewhere.get(address or b"")
@@ -111,22 +111,20 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         if last is None and one.entry in old:
             continue
         if last is None:
-            draft = UnsignedVersion(one.captured, PRIVATE, expires=stored.expires)
+            draft = UnsignedVersion(one.parsed, PRIVATE, expires=stored.expires)
         elif (
             _is_worth_a_version(last, digest, now=now, keep=keep)
             and _is_untouched(db, last)
             and (base := get(db, last.record))
         ):
             state = state_of(db, last.item)
-            draft = draft_next(
-                state, base.record, one.captured, replaced_with(db, {last.record, *state.heads})
-            )
+            draft = draft_next(state, base.record, one.parsed, replaced_with(db, {last.record, *state.heads}))
             draft = replace(draft, expires=None if last.expires is None else stored.expires)
         else:
             continue
         files = tuple((part.url, part.media_type, part.size) for part in one.entry.enclosures)
         draft = replace(
-            draft.stating(feed=title), entry=EntryMark(feed.first_url, guid, address, digest, files)
+            draft.with_fields(feed=title), entry=EntryMark(feed.first_url, guid, address, digest, files)
         )
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
@@ -135,7 +133,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
 
 
 def remember(
-    plan: Plan, made: Sequence[Made], feed: int, *, now: int
+    plan: Plan, made: Sequence[SignedDraft], feed: int, *, now: int
 ) -> Callable[[sqlite3.Connection], None]:
     """Note what was written, in the transaction that writes it."""
 
@@ -151,7 +149,7 @@ def remember(
     return work
 
 
-def _written(planned: Sequence[PlannedEntry], made: Sequence[Made]) -> Iterator[StoredEntry]:
+def _written(planned: Sequence[PlannedEntry], made: Sequence[SignedDraft]) -> Iterator[StoredEntry]:
     for one, record in zip(planned, made, strict=True):
         entry = one.entry
         yield StoredEntry(
@@ -179,7 +177,7 @@ def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
 def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int) -> bool:
     if _expires_soon(last, now, keep):
         return True
-    return last.digest != digest and now - last.written >= _LEAST_BETWEEN_MS
+    return last.digest != digest and now - last.written >= _MIN_VERSION_INTERVAL_MS
 
 
 def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
@@ -188,7 +186,7 @@ def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
     return bool(heads) and all(head.id == last.record or entry_mark(head) for head in heads)
 
 
-def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Captured:
+def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:
     """Capture an entry as a bookmark with its text, its author and where its recordings are."""
     source = feed.title or facts.title
     by = ", ".join(literal(part) for part in (entry.author, source) if part)
@@ -196,7 +194,7 @@ def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Capt
     text = "\n\n".join(part for part in (f"*{by}*" if by else "", entry.text, enclosures) if part)
     data = text.encode("utf-8", "replace")
     first = plain_inline(first_line(entry.text, strip="#>")) or entry.url or "Untitled"
-    return Captured(
+    return ParsedContent(
         kind=ItemKind.BOOKMARK,
         title=entry.title or (first if len(first) <= _TITLE_CHARS else f"{first[: _TITLE_CHARS - 1]}…"),
         media_type="text/markdown",

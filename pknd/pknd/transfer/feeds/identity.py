@@ -15,7 +15,7 @@ from functools import cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
 from pknd.library.sources.returned_items import has_content
 from pknd.storage.store.records.lookup import decoded, get
@@ -33,14 +33,14 @@ class ListedEntry:
     `address` is the digest of an address that is its own, and `digest` that of all but its id."""
 
     entry: FeedEntry
-    captured: Captured
+    parsed: ParsedContent
     guid: bytes
     spare: bytes
     address: bytes | None
     digest: bytes
 
 
-def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], Captured]) -> list[ListedEntry]:
+def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], ParsedContent]) -> list[ListedEntry]:
     """List the entries of a feed, oldest first, and one that is repeated once."""
     distinct = {_repetition(one, facts.site): one for one in reversed(facts.entries)}
     uses = Counter(one.url for one in distinct.values())
@@ -53,9 +53,9 @@ def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], Captured]) -
         words = f"{one.title}\n{one.time}\n{one.text}"
         detail = one.url if is_own else f"{one.title or one.text}\n{one.time}\n{recording}"
         address = digest_of(one.url) if is_own else None
-        guid, spare, captured = digest_of(name or words), digest_of(f"{name}\n{detail}"), capture(one)
-        digest = digest_of(repr((replace(one, id=""), captured.tags)))
-        found.append(ListedEntry(one, captured, guid, spare, address, digest))
+        guid, spare, parsed = digest_of(name or words), digest_of(f"{name}\n{detail}"), capture(one)
+        digest = digest_of(repr((replace(one, id=""), parsed.tags)))
+        found.append(ListedEntry(one, parsed, guid, spare, address, digest))
     return found
 
 
@@ -112,15 +112,15 @@ def keyed(
 def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
     """Find an item of this entry that no feed here knows. Earlier releases did not name its feed."""
     rows = db.execute(
-        f"SELECT block FROM record WHERE url {'=' if one.captured.url else 'IS'} ? AND dated IS ?"  # noqa: S608
+        f"SELECT block FROM record WHERE url {'=' if one.parsed.url else 'IS'} ? AND dated IS ?"  # noqa: S608
         f" AND kind = 'bookmark' AND +author = {OWNER_SQL}"
         " AND head AND audience = 'private' AND item NOT IN (SELECT item FROM feed_entry)"
         " AND item NOT IN (SELECT twin FROM feed_twin)",
-        (one.captured.url, one.captured.dated),
+        (one.parsed.url, one.parsed.dated),
     )
     for record in (decoded(block) for (block,) in rows.fetchall()):
         if _has_title(body_of(record), one) and (
-            (record.expires and one.address) or has_content(record, one.captured)
+            (record.expires and one.address) or has_content(record, one.parsed)
         ):
             return record
     return None
@@ -128,7 +128,7 @@ def held_copy(db: sqlite3.Connection, one: ListedEntry) -> Record | None:
 
 def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:
     """Tell whether the item of an entry says all that the entry says."""
-    held, new = get(db, last.record), one.captured
+    held, new = get(db, last.record), one.parsed
     if held is None or not isinstance(item := held.record.body, Item):
         return False
     fields = (item.title, item.url, item.tags, held.record.dated)
@@ -143,14 +143,12 @@ def _is_same(one: ListedEntry, last: StoredEntry, record: Record | None) -> bool
         return one.digest == last.digest
     time, same_title = one.entry.time, _has_title(item, one)
     if same_address:
-        return (
-            same_title + (time is not None and time == record.dated) + has_content(record, one.captured) >= 2
-        )
+        return same_title + (time is not None and time == record.dated) + has_content(record, one.parsed) >= 2
     if not same_title or time != record.dated:
         return False
-    if item.url == one.captured.url:
-        return bool(time and time % _DAY_MS) or has_content(record, one.captured)
-    return bool(one.entry.text or time) and has_content(record, one.captured)
+    if item.url == one.parsed.url:
+        return bool(time and time % _DAY_MS) or has_content(record, one.parsed)
+    return bool(one.entry.text or time) and has_content(record, one.parsed)
 
 
 def _is_corrected(one: ListedEntry, last: StoredEntry, record: Record | None, *, is_shared: bool) -> bool:
@@ -162,9 +160,9 @@ def _is_corrected(one: ListedEntry, last: StoredEntry, record: Record | None, *,
     if is_shared or record is None or not isinstance(item := record.body, Item):
         return not is_shared
     same_time = one.entry.time is not None and one.entry.time == record.dated
-    return same_time or _has_title(item, one) or (bool(one.entry.text) and has_content(record, one.captured))
+    return same_time or _has_title(item, one) or (bool(one.entry.text) and has_content(record, one.parsed))
 
 
 def _has_title(item: Item, one: ListedEntry) -> bool:
-    title = one.captured.title
+    title = one.parsed.title
     return item.title == title or (len(item.title) > _TITLE_CHARS and title.startswith(item.title[:-1]))

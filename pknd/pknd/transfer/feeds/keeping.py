@@ -14,7 +14,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.library.editing.copies import stored
-from pknd.library.publishing.premises import same_heads
+from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
@@ -41,7 +41,7 @@ async def _prolong(store: Store, publisher: Publisher, item: Cid, expires: int |
     try:
         if draft := await store.read(lambda db: _draft_again(db, store, item, publisher.people)):
             [made] = await publisher.sign([replace(draft, expires=expires)])
-            await publisher.commit([made], along=lambda db: note_kept(db, made.record))
+            await publisher.commit([made], in_transaction=lambda db: note_kept(db, made.record))
     except DomainError as error:
         # The next turn tries again, and the feeds must not wait for that.
         log.event("feeds.not_kept", LogLevel.WARNING, error=error.line())
@@ -57,7 +57,7 @@ def _draft_again(
     record, body = held.record, body_of(held.record)
     if body.payload is not None and not is_complete(db, held.rowid):
         return None
-    captured = replace(stored(store, held, people), excerpt=body.excerpt, lang=body.lang)
-    draft = draft_next(state, record, captured, replaced_with(db, set(state.heads)), has_new_text=False)
-    draft = draft.stating(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
-    return replace(draft, entry=entry_mark(record), premises=(same_heads(state),))
+    parsed = replace(stored(store, held, people), excerpt=body.excerpt, lang=body.lang)
+    draft = draft_next(state, record, parsed, replaced_with(db, set(state.heads)), has_new_text=False)
+    draft = draft.with_fields(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
+    return replace(draft, entry=entry_mark(record), preconditions=(same_heads(state),))

@@ -12,9 +12,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from pknd.base.disk import replace_file
-from pknd.formats.http_client.ranges import Version
+from pknd.formats.http_client.ranges import BodyVersion
 
-_MOST_KEPT = 3
+_MAX_PARTIAL_FILES = 3
 """Unfinished downloads that stay on disk. Each may have gigabytes."""
 _NOTED_BYTES = 8 * 1024 * 1024
 """A crash loses at most this much of a download."""
@@ -27,23 +27,23 @@ class PartialFile:
         """Take up an earlier download into `path`, if there is one. Blocking."""
         self.path, self._about, self._check_room = path, path.with_name("version"), check_room
         self.received = 0
-        self.version: Version | None = None
+        self.version: BodyVersion | None = None
         path.parent.parent.mkdir(mode=0o700, exist_ok=True)
         others = sorted(set(path.parent.parent.iterdir()) - {path.parent}, key=os.path.getmtime, reverse=True)
-        for old in others[_MOST_KEPT - 1 :]:
+        for old in others[_MAX_PARTIAL_FILES - 1 :]:
             _delete(old)
         path.parent.mkdir(exist_ok=True)
         # Without a readable note the download begins again.
         with suppress(FileNotFoundError, ValueError):
             match json.loads(self._about.read_bytes()):
                 case [str(validator), int(size), int(received)] if 0 < received <= path.stat().st_size:
-                    self.version, self.received = Version(validator, size), received
+                    self.version, self.received = BodyVersion(validator, size), received
         self._file = path.open("ab")
         self._file.truncate(self.received)
         self._noted = self.received
         self._writing = threading.Lock()  # A cancelled write goes on in its thread.
 
-    async def restart(self, version: Version | None) -> None:
+    async def restart(self, version: BodyVersion | None) -> None:
         await asyncio.to_thread(self._about.unlink, missing_ok=True)
         await asyncio.to_thread(self._file.truncate, 0)
         self.version, self.received, self._noted = version, 0, 0

@@ -170,7 +170,7 @@ class Refresher:
         now, keep = self._env.now(), self._keep_ms
         plan = await self._env.store.read(lambda db: plan_entries(db, feed, facts, now=now, keep=keep))
         made = await self._publisher.sign([one.draft for one in plan.write])
-        await self._publisher.commit(made, along=remember(plan, made, feed.number, now=now))
+        await self._publisher.commit(made, in_transaction=remember(plan, made, feed.number, now=now))
         return plan
 
     async def _look(self, feed: StoredFeed) -> Looked:
@@ -209,7 +209,7 @@ class Refresher:
             # A bug with one feed must neither starve the others nor fetch this one again and again.
             problem = f"the feed could not be read (error {log.failure('feeds.fault', error)} in the log)"
             return self._failed(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
-        after = after_success(feed, now=self._env.now(), every=self.every, chance=self._env.chance())
+        after = after_success(feed, now=self._env.now(), every=self.every, random=self._env.random())
         if (moved := answer.moved_to) is not None and not await self._env.store.read(
             lambda db: feed_at(db, moved)
         ):

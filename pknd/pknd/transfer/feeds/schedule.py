@@ -9,17 +9,17 @@ from pknd.storage.store.sources.feeds import StoredFeed
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
-LEAST_EVERY_MS = 5 * MINUTE_MS
+MIN_INTERVAL_MS = 5 * MINUTE_MS
 MANY_FAILURES = 5
 """After so many failures in a row there is at most one request an hour, whoever asks for it."""
-_MOST_WAIT_MS = 24 * HOUR_MS
+_MAX_WAIT_MS = 24 * HOUR_MS
 _SPREAD = 0.1
 """Feeds that were added together are not looked at together for ever."""
 
 
-def after_success(feed: StoredFeed, *, now: int, every: int, chance: float) -> StoredFeed:
-    """`every` in ms; `chance` is from 0 to 1."""
-    due = now + round((feed.every or every) * (1 + _SPREAD * (2 * chance - 1)))
+def after_success(feed: StoredFeed, *, now: int, every: int, random: float) -> StoredFeed:
+    """`every` in ms; `random` is from 0 to 1."""
+    due = now + round((feed.every or every) * (1 + _SPREAD * (2 * random - 1)))
     return replace(feed, looked=now, due=due, not_before=0, failures=0, problem=None)
 
 
@@ -32,12 +32,12 @@ def after_failure(
     failures = feed.failures + 1
     usual = feed.every or every
     if failures < MANY_FAILURES:
-        wait, least = min(usual, LEAST_EVERY_MS * 2 ** (failures - 1)), 0
+        wait, least = min(usual, MIN_INTERVAL_MS * 2 ** (failures - 1)), 0
     else:
         least = HOUR_MS
-        wait = min(max(usual, HOUR_MS) * 2 ** min(failures - MANY_FAILURES, 5), max(usual, _MOST_WAIT_MS))
+        wait = min(max(usual, HOUR_MS) * 2 ** min(failures - MANY_FAILURES, 5), max(usual, _MAX_WAIT_MS))
     if status == HTTPStatus.TOO_MANY_REQUESTS:
-        wait = max(wait, min(usual * 2 ** min(failures - 1, 5), max(usual, _MOST_WAIT_MS)))
+        wait = max(wait, min(usual * 2 ** min(failures - 1, 5), max(usual, _MAX_WAIT_MS)))
     least = max(least, host_pause(usual=min(usual, every), status=status, retry_after=retry_after))
     return replace(
         feed,

@@ -43,7 +43,7 @@ from pknd.library.deleting.service import Deleting
 from pknd.library.links.joined_files import downloads_of, is_recording
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import mark_items_seen
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
@@ -62,9 +62,9 @@ from pknd.storage.store.sources.shared_feeds import (
 from pknd.transfer.feeds.enclosures import Enclosures
 from pknd.transfer.feeds.opml import opml_of
 from pknd.transfer.feeds.refresher import LIMITS, Looked, Refresher
-from pknd.transfer.feeds.schedule import LEAST_EVERY_MS, after_success
+from pknd.transfer.feeds.schedule import MIN_INTERVAL_MS, after_success
 
-MOST_FEEDS = 5_000
+MAX_FEEDS = 5_000
 _NUMBER_CHARS = 10
 
 
@@ -94,7 +94,7 @@ class FeedService:
             DomainError: there is no feed, or the request cannot be read.
         """
         tags = clean_tags(request.tags)
-        if request.every is not None and request.every < LEAST_EVERY_MS:
+        if request.every is not None and request.every < MIN_INTERVAL_MS:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "a feed is looked at every 5 minutes at most", "allow more time"
             )
@@ -114,7 +114,7 @@ class FeedService:
             every=request.every,
             added=self._env.now(),
         )
-        feed = after_success(feed, now=self._env.now(), every=self._refresher.every, chance=0.5)
+        feed = after_success(feed, now=self._env.now(), every=self._refresher.every, random=0.5)
         feed = replace(feed, problem=found.problem)
         feed, is_new = await self._env.store.write(lambda db: _added(db, feed))
         if not is_new:
@@ -322,7 +322,7 @@ _OVER = Looked(StoredFeed(0, ""))
 """Stands behind the last feed of a refresh."""
 
 
-def _is_downloaded(db: sqlite3.Connection, entry: Held) -> bool:
+def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
     return any(map(is_recording, downloads_of(db, entry.record)))
 
 
@@ -331,8 +331,8 @@ def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     known = feed_at(db, feed.url)
     if known is not None:
         return known, False
-    if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MOST_FEEDS:
-        raise DomainError(ErrorCode.TOO_MANY, f"you follow {MOST_FEEDS:,} feeds, the maximum", "remove one")
+    if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MAX_FEEDS:
+        raise DomainError(ErrorCode.TOO_MANY, f"you follow {MAX_FEEDS:,} feeds, the maximum", "remove one")
     return follow_feed(db, feed), True
 
 

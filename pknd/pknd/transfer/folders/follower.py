@@ -47,9 +47,9 @@ from pknd.transfer.folders.moves import Moves
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.resting import Resting, Sighting
 from pknd.transfer.folders.scan import UNREAD, Scan, is_still, scan, sightings
-from pknd.transfer.importing.file_selection import Chosen, waiting_folders
+from pknd.transfer.importing.file_selection import SelectedFiles, waiting_folders
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.survey import failure
+from pknd.transfer.importing.scan import failure
 
 WATCHED_SECONDS = 600.0
 """Between two scans of a watched folder: an event may get lost."""
@@ -61,7 +61,7 @@ FIRST_RETRY_SECONDS, RETRY_SECONDS = 10.0, 600.0
 _DENIED = Notice("pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED)
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
-_MOST_NOTES = 200
+_MAX_NOTES = 200
 _HELD = Notice(f"its change was not published: {ERASED}; {CHECK_FILE}", code=ERASED.code)
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
 
@@ -84,7 +84,7 @@ class Follower:
         self.away_since, self.is_moved = 0, False
         self.missing = Missing()
         self.others: list[FoundFile] = []
-        self.notes: FIFOCache[str, str] = FIFOCache(_MOST_NOTES)
+        self.notes: FIFOCache[str, str] = FIFOCache(_MAX_NOTES)
         self.corrected: set[Path] = set()
         """Files and folders that are left out, though releases up to 0.6 took them."""
         self.told: tuple[Path, ...] = ()
@@ -152,7 +152,7 @@ class Follower:
             file for file in found.changed.values() if not wanted.isdisjoint((file.path, *file.path.parents))
         ]
         others = [file for file in self._waiting_files() if file.path not in wanted]
-        chosen = Chosen(
+        chosen = SelectedFiles(
             files, self.folder.usual, keeps=True, left_out=[*found.others, *others], allowed=allowed
         )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
@@ -221,7 +221,9 @@ class Follower:
         found = await in_own_thread(partial(scan, self._env.store, self.folder, known))
         if found is None:
             return None
-        chosen = Chosen(list(found.changed.values()), self.folder.usual, keeps=True, left_out=found.others)
+        chosen = SelectedFiles(
+            list(found.changed.values()), self.folder.usual, keeps=True, left_out=found.others
+        )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, dry_run=True)
         return (await self._import(request, chosen)).files
 
@@ -348,7 +350,7 @@ class Follower:
             left.update(self._moves.tied_to(left))
             return left
 
-        chosen = Chosen(
+        chosen = SelectedFiles(
             [self._scan.changed[path] for path in paths if path not in empty],
             self.folder.usual,
             keeps=True,
@@ -404,7 +406,7 @@ class Follower:
             self._resting.hold(path, now + self.folder.rest)
         return [path for path in rested if path not in held and path in self._scan.changed]
 
-    async def _import(self, request: ImportRequest, chosen: Chosen) -> ImportSummary:
+    async def _import(self, request: ImportRequest, chosen: SelectedFiles) -> ImportSummary:
         async with aclosing(self._importer.run(request, chosen)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):

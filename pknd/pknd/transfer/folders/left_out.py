@@ -17,7 +17,7 @@ from pknd.transfer.folders.events import FolderEvents
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.importing.file_marks import marks_of
 from pknd.transfer.importing.kept_files import lasting_row, matching_rows
-from pknd.transfer.importing.remembering import Entry, folder_entries, loose_entries, new_rows
+from pknd.transfer.importing.remembering import RememberedPath, folder_entries, loose_entries, new_rows
 
 _STALE_SECONDS = 600.0
 """Between two listings of watched folders: an event may get lost."""
@@ -101,7 +101,7 @@ class LeftOut:
         self._listed = -inf
         self._wake.set()
 
-    async def _remember(self, entries: Sequence[Entry]) -> None:
+    async def _remember(self, entries: Sequence[RememberedPath]) -> None:
         if entries:
             await self._write(await in_own_thread(partial(new_rows, self._env.store, entries)))
 

@@ -13,10 +13,10 @@ from pathlib import Path
 from pkn_protocol.control.work import GoneFile
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.unreadable import cause_of
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import phrases
 from pknd.library.links.targets import names_of
 from pknd.library.sources.carry_over import stored_text
@@ -31,10 +31,10 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source, 
 from pknd.transfer.folders.scan import Scan
 from pknd.transfer.importing.missing_files import gone_from
 
-_LEAST_ALIKE = 0.5
+_MIN_SIMILARITY = 0.5
 """Git's default for renamed files. A file that is so like a missing note may be that note."""
 _FRAME = re.compile(r"#+ .*|.*[:?][*_]*")
-_MOST_PAIRS = 200
+_MAX_COMPARED_TEXTS = 200
 """Of each side, texts that are compared; a folder that was replaced whole is a new one."""
 
 
@@ -105,7 +105,7 @@ def _recognised(
     others.sort(key=lambda one: ("template" not in str(one.path).lower(), one.path.parent not in folders))
     return env.store.read_now(
         lambda db: (
-            _renamed_files(db, env.store.files, new, missing, others[:_MOST_PAIRS], gone, usual=usual)
+            _renamed_files(db, env.store.files, new, missing, others[:_MAX_COMPARED_TEXTS], gone, usual=usual)
             if missing
             else Missing()
         )
@@ -136,13 +136,13 @@ def _renamed_files(
     """
     waiting = {one.path: one for one in missing}
     found: dict[Path, Path] = {}
-    changed: dict[Path, Captured] = {}
+    changed: dict[Path, ParsedContent] = {}
     doubted: set[Path] = set()
     unread: dict[Path, OSError] = {}
     for path in new:
         try:
-            captured = capture_file(path)
-            source = source_of(db, file_now(path, captured, names_of(captured)), set(found.values()))
+            parsed = capture_file(path)
+            source = source_of(db, file_now(path, parsed, names_of(parsed)), set(found.values()))
         except (DomainError, OSError) as error:
             if cause := cause_of(error, path):
                 unread[path] = cause
@@ -153,9 +153,9 @@ def _renamed_files(
         elif source is not None and source.path in waiting:
             found[path] = source.path
             del waiting[source.path]
-        elif captured.text and len(changed) < _MOST_PAIRS:
-            changed[path] = captured
-    if not changed or len(waiting) > _MOST_PAIRS:
+        elif parsed.text and len(changed) < _MAX_COMPARED_TEXTS:
+            changed[path] = parsed
+    if not changed or len(waiting) > _MAX_COMPARED_TEXTS:
         return Missing(renamed=found, doubted=frozenset(doubted), unread=unread)
     before = {
         path: text
@@ -172,11 +172,11 @@ def _renamed_files(
         for path, text in before.items()
         if audience_of_source(db, waiting[path]) != usual
     }
-    for path, captured in changed.items():
-        now = set(_lines(captured.text or ""))
+    for path, parsed in changed.items():
+        now = set(_lines(parsed.text or ""))
         kept = [earlier for earlier in lines if lines[earlier] <= now]
         best = max(kept, key=lambda earlier: len(lines[earlier]), default=None)
-        if guarded and best not in guarded and _is_like_any(_phrases(captured.text or ""), guarded.values()):
+        if guarded and best not in guarded and _is_like_any(_phrases(parsed.text or ""), guarded.values()):
             doubted.add(path)
         elif best is not None:
             found[path] = best
@@ -185,7 +185,7 @@ def _renamed_files(
 
 
 def _is_like_any(now: set[str], notes: Iterable[set[str]]) -> bool:
-    return any(len(old & now) >= _LEAST_ALIKE * max(min(len(old), len(now)), 1) for old in notes)
+    return any(len(old & now) >= _MIN_SIMILARITY * max(min(len(old), len(now)), 1) for old in notes)
 
 
 def _is_wider(audience: str, usual: str) -> bool:
@@ -195,8 +195,8 @@ def _is_wider(audience: str, usual: str) -> bool:
 
 def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
     held = get(db, source.record)
-    captured = None if held is None else stored_text(db, files, held.record)
-    return "" if captured is None else (captured.text or "").strip()
+    parsed = None if held is None else stored_text(db, files, held.record)
+    return "" if parsed is None else (parsed.text or "").strip()
 
 
 def _lines(text: str) -> list[str]:

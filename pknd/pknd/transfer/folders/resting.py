@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from pkn_protocol.values import dataclass, value_class
 
-MOST_RESTS = 60
+MAX_REST_PERIODS = 60
 """A file that keeps changing goes out after so many times the rest: an hour by default."""
 
 
@@ -85,4 +85,4 @@ class Resting:
         return min((max(one.held, self._due(one)) for one in self._files.values()), default=None)
 
     def _due(self, one: _Waiting) -> float:
-        return min(one.last + self._rest, one.first + MOST_RESTS * self._rest)
+        return min(one.last + self._rest, one.first + MAX_REST_PERIODS * self._rest)

@@ -15,8 +15,8 @@ from pkn_protocol.control import folders as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
-    MOST_FOLDERS,
-    MOST_REST_S,
+    MAX_FOLDERS,
+    MAX_REST_S,
     FollowedFolders,
     FollowRequest,
     ShareKeptRequest,
@@ -46,7 +46,7 @@ from pknd.storage.store.sources.source_files import audience_of_source, places_b
 from pknd.transfer.folders.follower import Follower, held_files
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
-from pknd.transfer.importing.file_selection import Chosen, ignored_files
+from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.left_behind import note_told, still_shared, tell_too_wide, with_too_wide
 from pknd.transfer.importing.placing import is_unasked
@@ -95,7 +95,7 @@ class Folders:
                 "check the path",
             )
         summary = None
-        chosen = Chosen([*found.changed.values(), *found.others], folder.usual)
+        chosen = SelectedFiles([*found.changed.values(), *found.others], folder.usual)
         asked = ImportRequest(
             (str(folder.path),),
             folder.audience,
@@ -201,14 +201,14 @@ class Folders:
                     f"{shown(other)} is followed, and one folder is inside the other",
                     NextStep(Step.UNFOLLOW, {"folder": str(other)}),
                 )
-        if path not in self._followers and len(self._followers) >= MOST_FOLDERS:
+        if path not in self._followers and len(self._followers) >= MAX_FOLDERS:
             raise DomainError(
                 ErrorCode.TOO_MANY,
-                f"you already follow {MOST_FOLDERS} folders, the maximum",
+                f"you already follow {MAX_FOLDERS} folders, the maximum",
                 NextStep(Step.LIST_FOLDERS),
             )
-        if request.rest_s is not None and not 0 <= request.rest_s <= MOST_REST_S:
-            raise DomainError(ErrorCode.BAD_REQUEST, f"a file can rest for 0 to {MOST_REST_S:.0f} seconds")
+        if request.rest_s is not None and not 0 <= request.rest_s <= MAX_REST_S:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"a file can rest for 0 to {MAX_REST_S:.0f} seconds")
         default = self._config.config.default_audience
         known = self._followers.get(path)
         before = FollowedFolder(path, None, default, DEFAULT_REST_S) if known is None else known.folder

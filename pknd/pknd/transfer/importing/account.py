@@ -15,7 +15,7 @@ from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import current_version
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 _PICTURE = re.compile(r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE)
 _NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
@@ -23,28 +23,28 @@ _NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
 
 
 def account_of(
-    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], people: PeopleView
+    db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView
 ) -> ImportAccount:
     """Count what the readers get of the files that are items now, or would be after a dry run."""
     counts, pages = Counter[tuple[bool, bool]](), 0
     titles = cache(lambda audience: Titles(db, Origin(people.me, audience), friends=True))
     for number, plan in plans.items():
-        one = survey.files[number]
+        one = scan.files[number]
         if one.is_file:
             continue
         pages += 1
-        counts[True, False] += survey.unfolded.conversions.lost_pictures.get(survey.path(number), 0)
+        counts[True, False] += scan.converted.conversions.lost_pictures.get(scan.path(number), 0)
         for href, target in one.targets:
             if target is None and _NO_FILE.match(href):
                 continue
             is_alive = target is not None
             if target is None and href.startswith("[[") and not names_file(href):
                 is_alive = titles(plan.audience).find(href) is not None
-            if isinstance(target, int) and target in survey.files:
+            if isinstance(target, int) and target in scan.files:
                 other = plans.get(target)
                 is_alive = other is not None and not widens(other.audience, plan.audience, people)
             elif target is not None:
-                item = survey.items.get(target) if isinstance(target, int) else target
+                item = scan.items.get(target) if isinstance(target, int) else target
                 if item is not None and (held := current_version(db, item)) is not None:
                     is_alive = not widens(held.record.audience or PUBLIC, plan.audience, people)
             counts[_PICTURE.search(href) is not None, is_alive] += 1
@@ -54,6 +54,6 @@ def account_of(
         counts[False, False],
         counts[True, True],
         counts[True, False],
-        survey.unfolded.all_omissions().listed(),
+        scan.converted.all_omissions().listed(),
         len(plans) - pages,
     )

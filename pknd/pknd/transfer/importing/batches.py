@@ -21,12 +21,12 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import Analysed
 from pknd.library.publishing.drafts import wording_of
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import Plan, next_version
 from pknd.social.trust.own_circles import PRIVATE
@@ -36,12 +36,12 @@ from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.relinking import targets_of
-from pknd.transfer.importing.survey import Survey, failure
+from pknd.transfer.importing.scan import ImportScan, failure
 
 BATCH = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
-_MOST_APART = 3
+_MAX_UNGROUPED_FILES = 3
 """A team's home lists so few imported files one by one."""
 
 
@@ -59,7 +59,7 @@ class Written:
 class _Drafted:
     """Batch whose analysis has begun: by number the files, and their drafts with a notice for the user."""
 
-    captured: dict[int, Captured]
+    parsed: dict[int, ParsedContent]
     drafts: dict[int, tuple[UnsignedVersion, str | None]]
     analysed: Iterator[Analysed]
 
@@ -72,7 +72,7 @@ class BatchWriter:
         env: Environment,
         publisher: Publisher,
         pool: AnalysisPool,
-        survey: Survey,
+        scan: ImportScan,
         plans: Mapping[int, Plan],
         placing: Placing,
         *,
@@ -81,7 +81,7 @@ class BatchWriter:
         self._env = env
         self._publisher = publisher
         self._pool = pool
-        self._survey = survey
+        self._scan = scan
         self._plans = plans
         self._placing = placing
         self._traces = traces
@@ -89,7 +89,7 @@ class BatchWriter:
         self._handles: dict[int, bytes] = {}
         self.done = Written()
         for_teams = sum(name_in(one.audience) is not None for one in plans.values())
-        self.mark = env.random_bytes(MARK_BYTES) if for_teams > _MOST_APART else None
+        self.mark = env.random_bytes(MARK_BYTES) if for_teams > _MAX_UNGROUPED_FILES else None
         """The field `batch`, which is the same in all new items that teams get from this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
@@ -131,7 +131,7 @@ class BatchWriter:
                 await asyncio.gather(writing, return_exceptions=True)
 
     def _batches(self) -> list[list[int]]:
-        files = self._survey.files
+        files = self._scan.files
         batches: list[list[int]] = []
         size = BATCH_BYTES
         for number in signing_order({number: files[number].links for number in self._plans}):
@@ -144,15 +144,15 @@ class BatchWriter:
 
     def _draft(self, batch: Sequence[int]) -> _Drafted:
         """Draft the next versions of some files, and begin their analysis; blocking."""
-        survey, store, lang = self._survey, self._env.store, self._publisher.default_lang
-        captured = {}
+        scan, store, lang = self._scan, self._env.store, self._publisher.default_lang
+        parsed = {}
         for number in batch:
-            plan, path = self._plans[number], survey.path(number)
+            plan, path = self._plans[number], scan.path(number)
             try:
-                one = self._publisher.described(survey.captured(number))
+                one = self._publisher.described(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
                 is_tagged = is_new_file and number not in self._placing.nameless
-                captured[number] = survey.folders.filed(path, one) if is_tagged else one
+                parsed[number] = scan.folders.filed(path, one) if is_tagged else one
             except DomainError as error:
                 self.done.failed[number] = failure(path, error)
         drafts = store.read_now(
@@ -160,7 +160,7 @@ class BatchWriter:
                 number: next_version(
                     db, store.files, self._plans[number], one, self._publisher.people, default_lang=lang
                 )
-                for number, one in captured.items()
+                for number, one in parsed.items()
             }
         )
         wordings = []
@@ -168,36 +168,36 @@ class BatchWriter:
             try:
                 wordings.append(wording_of(draft.content, lang))
             except DomainError as error:
-                self.done.failed[number] = failure(survey.path(number), error)
+                self.done.failed[number] = failure(scan.path(number), error)
                 del drafts[number]
         analysed = self._pool.analyse(wordings)
-        return _Drafted(captured, drafts, analysed)
+        return _Drafted(parsed, drafts, analysed)
 
-    def _sign(self, batch: _Drafted) -> dict[int, Made]:
+    def _sign(self, batch: _Drafted) -> dict[int, SignedDraft]:
         """Sign a batch; blocking."""
-        survey, done = self._survey, self.done
-        made: dict[int, Made] = {}
+        scan, done = self._scan, self.done
+        made: dict[int, SignedDraft] = {}
         for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
-            targets = targets_of(survey, number, self._handle)
-            draft = with_source_hash(draft.stating(path=self._placing.paths.get(number)))
+            targets = targets_of(scan, number, self._handle)
+            draft = with_source_hash(draft.with_fields(path=self._placing.paths.get(number)))
             if self.mark and draft.item is None and name_in(draft.audience):
                 draft = replace(draft, batch=self.mark)
             if targets or handle or self._traces:
-                draft = replace(draft, targets=targets, traces=self._traces).stating(handle=handle)
-            is_converted = survey.unfolded.conversions.is_page(survey.path(number))
-            kind = draft.captured.kind
+                draft = replace(draft, targets=targets, traces=self._traces).with_fields(handle=handle)
+            is_converted = scan.converted.conversions.is_page(scan.path(number))
+            kind = draft.parsed.kind
             if (self._plans[number].as_page and kind is ItemKind.NOTE) or (
                 is_converted and kind is ItemKind.FILE
             ):
-                draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
-            if listed := survey.teams.listed.get(survey.path(number)):
+                draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
+            if listed := scan.teams.listed.get(scan.path(number)):
                 draft = replace(draft, is_attached=listed.attached and draft.item is None)
             elif (
                 draft.item is None
                 and not is_converted
-                and (survey.files[number].readers.most or survey.sites.is_contents(survey.path(number)))
+                and (scan.files[number].readers.most or scan.sites.is_contents(scan.path(number)))
             ):
                 draft = replace(draft, is_attached=True)
             try:
@@ -205,12 +205,12 @@ class BatchWriter:
             except DomainError as error:
                 done.failed[number] = failure(path, error)
                 continue
-            if number in survey.linked:
-                survey.items[number] = one.record.item_id
+            if number in scan.linked:
+                scan.items[number] = one.record.item_id
             made[number] = one
             # The hidden parts of a document are found only now, and matter only if it is shared.
-            late = [one for one in draft.captured.warnings if one not in survey.files[number].notes]
-            notes = (note, draft.captured.missing_text, *(() if draft.audience == PRIVATE else late))
+            late = [one for one in draft.parsed.warnings if one not in scan.files[number].notes]
+            notes = (note, draft.parsed.missing_text, *(() if draft.audience == PRIVATE else late))
             done.notes += [FileNote(shown(path), said) for said in notes if said]
         self._publisher.check_room(list(made.values()))
         return made
@@ -221,24 +221,24 @@ class BatchWriter:
             return NOWHERE
         return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
 
-    async def _store(self, made: dict[int, Made]) -> None:
+    async def _store(self, made: dict[int, SignedDraft]) -> None:
         """Store a batch, and note its new items as those of this import."""
         if not made:
             return
 
-        def refused(version: Made, error: DomainError) -> None:
+        def refused(version: SignedDraft, error: DomainError) -> None:
             number = next(number for number, one in made.items() if one is version)
             self.done.failed[number] = failure(self._plans[number].file.path, error)
             if made.pop(number).draft.item is None:
-                self._survey.items.pop(number, None)
+                self._scan.items.pop(number, None)
 
-        def along(db: sqlite3.Connection) -> None:
+        def in_transaction(db: sqlite3.Connection) -> None:
             if self._run is not None:
                 note_imported(
                     db, self._run, [one.record.id for one in made.values() if one.draft.item is None]
                 )
 
-        await self._publisher.commit(list(made.values()), along=along, refused=refused)
+        await self._publisher.commit(list(made.values()), in_transaction=in_transaction, refused=refused)
         self.done.stored.update(made)
         if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
             forked = await self._env.store.read(

@@ -14,16 +14,16 @@ from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.editing.ranks import Key
 from pknd.storage.store.records.places import FRONT_NAMES
 
-_MOST_LINE_CHARS = 2000
+_MAX_LINE_CHARS = 2000
 _HEADING_LEVELS = 6
-_MOST_INDENT = 128
+_MAX_INDENT = 128
 _HEADING = re.compile(r"(#{1,6}) (.*)")
 _BULLET = re.compile(r"(?:[-*+]|[0-9]+[.)]) +")
 _LINK = re.compile(r"\[(.*)\]\((?:<([^>]*)>|(\S*))(?: +\"[^\"]*\")?\)")
 _MARKUP = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
 
 
-class Chapter(NamedTuple):
+class OutlineEntry(NamedTuple):
     """A line of the contents. It contains the following lines of greater `depth`."""
 
     depth: int
@@ -39,28 +39,28 @@ class Spot(NamedTuple):
     is_front: bool
 
 
-def read_chapters(text: str) -> Iterator[Chapter]:
+def read_chapters(text: str) -> Iterator[OutlineEntry]:
     """Read the headings, list entries and links of a `SUMMARY.md`."""
     is_first = True
     shown = "".join(part.partition("-->")[2] for part in f"-->{text}".split("<!--"))
     for line in shown.expandtabs(4).splitlines():
-        words = line[:_MOST_LINE_CHARS].strip()
-        depth, bullet = min(len(line) - len(line.lstrip()), _MOST_INDENT), _BULLET.match(words)
+        words = line[:_MAX_LINE_CHARS].strip()
+        depth, bullet = min(len(line) - len(line.lstrip()), _MAX_INDENT), _BULLET.match(words)
         words = words[bullet.end() :] if bullet else words
         if heading := _HEADING.match(words):
             # The first heading is the title of the contents themselves.
             if not (is_first and heading[1] == "#"):
-                yield Chapter(len(heading[1]) - _HEADING_LEVELS - 1, plain_label(heading[2]))
+                yield OutlineEntry(len(heading[1]) - _HEADING_LEVELS - 1, plain_label(heading[2]))
         elif link := _LINK.match(words):
-            yield Chapter(depth, plain_label(link[1]), link[2] or link[3] or "")
+            yield OutlineEntry(depth, plain_label(link[1]), link[2] or link[3] or "")
         elif bullet:
-            yield Chapter(depth, plain_label(words))
+            yield OutlineEntry(depth, plain_label(words))
         else:
             continue
         is_first = False
 
 
-def orders(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, list[Key]]:
+def orders(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, list[Key]]:
     """List the items and subfolders of each folder in the order of their first mention."""
     found: dict[str, dict[Key, None]] = {}
     for one in chapters:
@@ -72,7 +72,7 @@ def orders(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, 
     return {parent: list(children) for parent, children in found.items()}
 
 
-def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, str]:
+def titles(chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot]) -> dict[str, str]:
     """Title folders by the outermost line that contains just their pages, else by their front page's line."""
     own = [None if one.item is None else spots.get(one.item) for one in chapters]
     totals = Counter(path for spot in own if spot for path in trail(spot.folder))
@@ -91,7 +91,7 @@ def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, 
 
 
 def section_folders(
-    chapters: Sequence[Chapter], spots: Mapping[Cid, Spot], new: Container[Cid]
+    chapters: Sequence[OutlineEntry], spots: Mapping[Cid, Spot], new: Container[Cid]
 ) -> dict[Cid, str]:
     """Choose folders for the `new` pages of a wiki whose files lie in one folder, by the lines above them.
 

@@ -30,10 +30,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
 from pknd.transfer.importing.placing import Placing
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 _YOU = "you"
-_MOST_BOILERPLATE = 10
+_MAX_BOILERPLATE_PAGES = 10
 """Two projects may have so many equal pages, such as a licence and a code of conduct."""
 
 
@@ -50,7 +50,7 @@ class Continuing:
 
 def continue_items(
     db: sqlite3.Connection,
-    survey: Survey,
+    scan: ImportScan,
     plans: Mapping[int, Plan],
     placing: Placing,
     people: PeopleView,
@@ -59,33 +59,33 @@ def continue_items(
     again: bool,
 ) -> Continuing:
     """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
-    found, fed = Continuing(), set(survey.items.values())
+    found, fed = Continuing(), set(scan.items.values())
     matches: list[tuple[int, Cid]] = []
-    for circle, files in _unknown_files(survey, plans, placing).items():
+    for circle, files in _unknown_files(scan, plans, placing).items():
         matched = match_files(db, circle, files)
         matches += matched.items()
         if not again:
             new = {number: place for number, place in files.items() if number not in matched}
-            found.held |= dict.fromkeys(_find_renamed(survey, new, erased_names(db, circle)), RENAMED)
+            found.held |= dict.fromkeys(_find_renamed(scan, new, erased_names(db, circle)), RENAMED)
             found.held |= dict.fromkeys(find_ended(db, circle, new), ENDED)
-    is_copy = _is_newer_copy(db, survey, plans, matches)
+    is_copy = _is_newer_copy(db, scan, plans, matches)
     sources = {}
     for number, item in matches:
-        place = survey.files[number].file.path
+        place = scan.files[number].file.path
         if item in fed or any(are_other_entries(one, place) for one in paths_of(db, {item})[item]):
             continue
         # The writer reads a bad file again, and reports it.
         with suppress(DomainError, OSError):
-            file, state = survey.files[number].file, state_of(db, item)
-            source = continued_source(db, state, file, survey.captured(number))
-            if source.digest != file.digest and (earlier := survey.as_released(survey.path(number))):
+            file, state = scan.files[number].file, state_of(db, item)
+            source = continued_source(db, state, file, scan.parsed_content(number))
+            if source.digest != file.digest and (earlier := scan.as_released(scan.path(number))):
                 source = continued_source(db, state, file, earlier)
             sources[number] = source
-    is_upload = _is_upload(survey)
+    is_upload = _is_upload(scan)
     if is_upload:
-        is_copy = _is_newer_upload(survey, plans, sources)
+        is_copy = _is_newer_upload(scan, plans, sources)
     for number, source in sources.items():
-        one, item, state = survey.files[number], source.item, state_of(db, source.item)
+        one, item, state = scan.files[number], source.item, state_of(db, source.item)
         owner = state.begun_by or people.me
         said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
         is_present = owner != people.me and owner in people.members(state.circle or "")
@@ -99,53 +99,53 @@ def continue_items(
         if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
             found.unconfirmed.append(said)
             continue
-        one.source, one.before, survey.items[number] = source, state.audience, item
+        one.source, one.before, scan.items[number] = source, state.audience, item
         found.matched[number] = said
     return found
 
 
 def _find_renamed(
-    survey: Survey, files: Mapping[int, tuple[str, str]], names: Mapping[str, set[bytes]]
+    scan: ImportScan, files: Mapping[int, tuple[str, str]], names: Mapping[str, set[bytes]]
 ) -> Iterator[int]:
     """Select the files whose titles are among the `names` of their folders."""
     for number, (folder, _) in files.items():
-        if folder in names and not survey.files[number].is_shown:
+        if folder in names and not scan.files[number].is_shown:
             # The writer reads a bad file again, and reports it.
             with suppress(DomainError, OSError):
-                if former_name(name_key(survey.captured(number).title)) in names[folder]:
+                if former_name(name_key(scan.parsed_content(number).title)) in names[folder]:
                     yield number
 
 
 def _is_newer_copy(
-    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], matches: Sequence[tuple[int, Cid]]
+    db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, Plan], matches: Sequence[tuple[int, Cid]]
 ) -> bool:
     """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
-    pages = {at for at, plan in plans.items() if plan.as_page and not survey.files[at].is_shown}
+    pages = {at for at, plan in plans.items() if plan.as_page and not scan.files[at].is_shown}
     matched = [(at, item) for at, item in matches if at in pages]
     changed = [
         (at, item)
         for at, item in matched
-        if all(one.digest != survey.files[at].file.digest for one in sources_of(db, item))
+        if all(one.digest != scan.files[at].file.digest for one in sources_of(db, item))
     ]
     equal = len(matched) - len(changed)
-    if survey.keeps or 2 * len(matched) <= len(pages) or equal < max(2, len(changed)):
+    if scan.keeps or 2 * len(matched) <= len(pages) or equal < max(2, len(changed)):
         return False
     try:
-        return equal > _MOST_BOILERPLATE or all(
-            survey.captured(at).title == _title_of(db, item) for at, item in changed
+        return equal > _MAX_BOILERPLATE_PAGES or all(
+            scan.parsed_content(at).title == _title_of(db, item) for at, item in changed
         )
     except (DomainError, OSError):
         return False
 
 
-def _is_upload(survey: Survey) -> bool:
-    return any(is_uploaded(path / "-") for path in survey.typed)
+def _is_upload(scan: ImportScan) -> bool:
+    return any(is_uploaded(path / "-") for path in scan.typed)
 
 
-def _is_newer_upload(survey: Survey, plans: Mapping[int, Plan], sources: Mapping[int, Source]) -> bool:
+def _is_newer_upload(scan: ImportScan, plans: Mapping[int, Plan], sources: Mapping[int, Source]) -> bool:
     """Tell the same of an upload, by the versions' contents."""
-    texts = {at for at in plans if not survey.files[at].is_shown} or set(plans)
-    equal = [one.digest == survey.files[at].file.digest for at, one in sources.items() if at in texts]
+    texts = {at for at in plans if not scan.files[at].is_shown} or set(plans)
+    equal = [one.digest == scan.files[at].file.digest for at, one in sources.items() if at in texts]
     return len(equal) > max(1, len(texts) / 2) and 2 * sum(equal) >= len(equal)
 
 
@@ -163,15 +163,15 @@ def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
 
 
 def _unknown_files(
-    survey: Survey, plans: Mapping[int, Plan], placing: Placing
+    scan: ImportScan, plans: Mapping[int, Plan], placing: Placing
 ) -> dict[str, dict[int, tuple[str, str]]]:
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
-    is_upload = _is_upload(survey)
+    is_upload = _is_upload(scan)
     for number, plan in plans.items():
         has_namesakes = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
-        if survey.files[number].source is None and has_namesakes:
+        if scan.files[number].source is None and has_namesakes:
             unknown[plan.audience][number] = (
                 placing.paths.get(number, TOP),
-                survey.unfolded.conversions.name_of(survey.path(number)),
+                scan.converted.conversions.name_of(scan.path(number)),
             )
     return unknown

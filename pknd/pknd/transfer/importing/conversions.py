@@ -19,16 +19,22 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over
-from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.exports.unfolding import key_of
+from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.lost_words import lost_words_warning
 from pknd.formats.media.facts import cover_warnings
-from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.pages.converter import (
+    PICTURE_CURE,
+    ConvertedPage,
+    PageConverter,
+    page_name,
+    syntax_of,
+)
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
@@ -70,7 +76,7 @@ class Conversions:
     """The number of pictures that each page cannot show."""
     covers: dict[Path, str] = field(default_factory=dict)
     """The warning for each page whose pictures may lack a covering shape."""
-    _pages: dict[Path, Captured | DomainError | OSError] = field(default_factory=dict)
+    _pages: dict[Path, ParsedContent | DomainError | OSError] = field(default_factory=dict)
     _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
     """The converted file, and where the bytes lie, by the path that its page links to."""
     _documents: set[Path] = field(default_factory=set)
@@ -156,7 +162,7 @@ class Conversions:
             else:
                 self._warnings[path] = "it" + error.message.removeprefix(shown(path))
             return
-        self._pages[path] = page.captured
+        self._pages[path] = page.parsed
         for warning in cover_warnings(page.losses.covered):
             self.covers[path] = warning
         self.lost_pictures[path] = page.losses.pictures
@@ -167,7 +173,7 @@ class Conversions:
         for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 
-    def _attach(self, path: Path, page: Page) -> None:
+    def _attach(self, path: Path, page: ConvertedPage) -> None:
         for name, data in page.pictures.items() if self._folder else ():
             (stored := Path(self._folder or "", name)).write_bytes(data)
             self._attached.setdefault(path.with_name(name), (path, stored))
@@ -205,20 +211,20 @@ class Conversions:
             return file_name(of[0])
         return page_name(path) if path in self._pages else file_name(path)
 
-    def capture(self, path: Path) -> Captured:
+    def capture(self, path: Path) -> ParsedContent:
         """Read a file, or what it has become. Blocking."""
-        if isinstance(captured := self._pages.get(path), Exception):
-            raise captured
+        if isinstance(parsed := self._pages.get(path), Exception):
+            raise parsed
         if path in self._attached:
-            captured = capture_file(self.on_disk(path))
-            captured = replace(captured, title=self.name_of(path), is_copied=captured.path is not None)
-        captured = captured or capture_file(path)
+            parsed = capture_file(self.on_disk(path))
+            parsed = replace(parsed, title=self.name_of(path), is_copied=parsed.path is not None)
+        parsed = parsed or capture_file(path)
         if path in self._warnings:
-            captured = replace(captured, warnings=(*captured.warnings, self._warnings[path]))
+            parsed = replace(parsed, warnings=(*parsed.warnings, self._warnings[path]))
         if path in self._restricted:
             reason = "DokuWiki's access rules restrict it"
-            return replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
-        return captured
+            return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
+        return parsed
 
     def remove(self) -> None:
         """Delete the unpacked pictures. Blocking."""

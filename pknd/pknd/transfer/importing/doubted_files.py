@@ -14,35 +14,35 @@ from pknd.storage.store.pause import RECOVERY, Rollback, last_rollback
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.sources.source_files import SourceFile, places_below, was_doubted
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 DOUBTED = "it may have been deleted or private before (this machine cannot tell)"
 _NEVER = 2**63 - 1
 
 
-def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> list[SourceFile]:
+def find_doubted(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
     """Set `is_doubted` for files that would be shared as new items; blocking. Return lasting doubts."""
     new = [
         one
-        for one in survey.files.values()
+        for one in scan.files.values()
         if one.source is None
         and not one.is_retracted
-        and PRIVATE not in (survey.asked or one.readers.stated or survey.default, one.readers.stated)
+        and PRIVATE not in (scan.asked or one.readers.stated or scan.default, one.readers.stated)
     ]
     if not new or ((rollback := last_rollback(db)) is None and not shares_state(db)):
         return []
     loss = rollback if rollback is not None and _lost_decisions(db, rollback, me) else None
-    old_roots = _imported_before(db, survey, loss, me)
+    old_roots = _imported_before(db, scan, loss, me)
     for one in new:
-        path = survey.path(one.number)
+        path = scan.path(one.number)
         is_below = any(place.is_relative_to(root) for root in old_roots for place in (path, one.file.path))
         is_old = is_below or (loss is not None and _is_older(path, loss.time))
         one.is_doubted = is_old or was_doubted(db, one.file)
     lasting = [one.file for one in new if one.is_doubted]
     # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
-    if rollback is not None and not survey.keeps and not rollback.reviewed:
+    if rollback is not None and not scan.keeps and not rollback.reviewed:
         for one in new:
-            one.is_doubted = one.is_doubted or _is_older(survey.path(one.number), rollback.time)
+            one.is_doubted = one.is_doubted or _is_older(scan.path(one.number), rollback.time)
     return lasting
 
 
@@ -52,14 +52,14 @@ def _lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) ->
 
 
 def _imported_before(
-    db: sqlite3.Connection, survey: Survey, loss: Rollback | None, me: AuthorId
+    db: sqlite3.Connection, scan: ImportScan, loss: Rollback | None, me: AuthorId
 ) -> list[Path]:
     """List the folders that a lost state or another machine may know. The time of a copy says nothing."""
-    returned = [] if survey.returned is None else survey.returned.found
+    returned = [] if scan.returned is None else scan.returned.found
     if loss is not None:
         versions = (get(db, source.record) for source in returned)
         if any(held is not None and held.record.time <= loss.time for held in versions):
-            return list(survey.roots)
+            return list(scan.roots)
     are_on_their_way = loss is not None and loss.cause == RECOVERY and not loss.reviewed
     are_shared = shares_state(db) and _has_retracted(db, me, 0, _NEVER)
 
@@ -68,7 +68,7 @@ def _imported_before(
         known, met = len(places_below(db, root)), sum(one.path.is_relative_to(root) for one in returned)
         return (are_on_their_way and not known) or (are_shared and met > 0 and met >= known)
 
-    return list(filter(is_first_import, survey.roots))
+    return list(filter(is_first_import, scan.roots))
 
 
 def _has_retracted(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:

@@ -12,24 +12,24 @@ from pathlib import Path
 
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.threads import over
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.layouts import ExportFolders, unpacked_at
-from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import entries_in
 from pknd.formats.capture.exports.zips import is_visible
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.unreadable import unreadable
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import names_in
+from pknd.transfer.importing.converted_exports import ConvertedExports, Export
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import settle_keys
 from pknd.transfer.importing.same_archives import settle_archives
-from pknd.transfer.importing.unfolded import Export, Unfolded
 
 _STEP_SECONDS = 0.2
 KEPT_SECONDS = 600.0
@@ -42,7 +42,7 @@ _STILL_SHARED = OmissionKind(
 )
 
 
-class Exports:
+class ExportConverter:
     """Exports that are written out for imports. Those of the last dry run are kept for a while.
 
     `check_room` raises DomainError if the volume has no room for so many bytes.
@@ -51,25 +51,25 @@ class Exports:
     def __init__(self, env: Environment, check_room: Callable[[int], None]) -> None:
         self._env = env
         self._check_room = check_room
-        self._kept: Unfolded | None = None
+        self._kept: ConvertedExports | None = None
 
     async def write_out(
-        self, paths: Sequence[Path], unfolded: Unfolded, request: ImportRequest
+        self, paths: Sequence[Path], converted: ConvertedExports, request: ImportRequest
     ) -> AsyncGenerator[Progress, None]:
         """Write out those of some files and folders that are exports; others stay as they are.
 
         Raises:
             DomainError: an export is damaged or hostile, or the volume has no room for it.
         """
-        unfolded.state = (
+        converted.state = (
             *await asyncio.to_thread(_state_of, paths),
             request.audience,
             *request.former_addresses,
         )
         is_settled, loop = False, asyncio.get_running_loop()
-        if self._kept is not None and self._kept.state == unfolded.state:
+        if self._kept is not None and self._kept.state == converted.state:
             is_settled = True
-            unfolded.exports += self._kept.exports
+            converted.exports += self._kept.exports
             self._kept = None
             paths = ()
         addresses = await self._env.store.read(
@@ -77,11 +77,11 @@ class Exports:
         )
         for path in paths:
             try:
-                if path in unfolded.unread or (found := await asyncio.to_thread(recognise, path)) is None:
+                if path in converted.unread or (found := await asyncio.to_thread(recognise, path)) is None:
                     continue
                 unpacked = await asyncio.to_thread(unpacked_at, path)
             except OSError as error:
-                unfolded.unread[path] = error
+                converted.unread[path] = error
                 continue
             earlier = await self._env.store.read(partial(_imported_from, folder=path)) if unpacked else {}
             if unpacked and unpacked.layout.pages and (earlier or await self._is_known(path, request)):
@@ -90,18 +90,18 @@ class Exports:
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
             former = await asyncio.to_thread(addresses.of_export, found.place)
-            out = Unfolding(
+            out = ConversionOutput(
                 folder,
                 shown(path),
                 self._check_room,
                 former_addresses=former,
                 is_taken=partial(_is_taken, request),
             )
-            unfolded.exports.append(Export(path, found, out, unpacked is not None))
+            converted.exports.append(Export(path, found, out, unpacked is not None))
             for file, audience in earlier.items():
                 if audience not in (None, PRIVATE):
                     out.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
-            entries = found.unfold(path, out)
+            entries = found.convert(path, out)
             # The generator holds lxml's parsers and trees, which corrupt the heap if they change threads.
             thread = ThreadPoolExecutor(1, "pkn-export")
             try:
@@ -119,11 +119,11 @@ class Exports:
                 closed = loop.run_in_executor(thread, entries.close)
                 thread.shutdown(wait=False)
                 await over(closed)
-        unfolded.export_folders = ExportFolders((*map(Path, request.paths), *unfolded.folders))
-        if unfolded.exports:
-            await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))
+        converted.export_folders = ExportFolders((*map(Path, request.paths), *converted.folders))
+        if converted.exports:
+            await self._env.store.read(lambda db: settle_keys(db, converted.exports))
             if not is_settled:
-                await self._env.store.read(lambda db: settle_archives(db, unfolded.exports))
+                await self._env.store.read(lambda db: settle_archives(db, converted.exports))
 
     async def _is_known(self, folder: Path, request: ImportRequest) -> bool:
         """Tell whether a copy of Notion's folder came as plain files, which keep the ids in their names."""
@@ -134,22 +134,22 @@ class Exports:
 
         return await self._env.store.read(is_known)
 
-    async def close(self, unfolded: Unfolded, *, is_kept: bool) -> None:
+    async def close(self, converted: ConvertedExports, *, is_kept: bool) -> None:
         """Delete what was written out, or keep it for the next import of the same files."""
-        if not unfolded.exports:
+        if not converted.exports:
             return
-        old = unfolded
+        old = converted
         # A change within a folder would not be seen.
-        if is_kept and not unfolded.unread and not any(export.is_unpacked for export in unfolded.exports):
-            old, self._kept = self._kept or Unfolded(), unfolded
-            asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
+        if is_kept and not converted.unread and not any(export.is_unpacked for export in converted.exports):
+            old, self._kept = self._kept or ConvertedExports(), converted
+            asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, converted)
         # Whoever asked for the import may be gone by now.
         await over(asyncio.ensure_future(asyncio.to_thread(old.remove)))
 
-    def _forget(self, unfolded: Unfolded) -> None:
-        if self._kept is unfolded:
+    def _forget(self, converted: ConvertedExports) -> None:
+        if self._kept is converted:
             self._kept = None
-            asyncio.get_running_loop().run_in_executor(None, unfolded.remove)
+            asyncio.get_running_loop().run_in_executor(None, converted.remove)
 
 
 def join_exports(paths: Sequence[Path]) -> list[Path]:

@@ -13,7 +13,7 @@ from pknd.formats.capture.files.reading import shown
 
 
 @value_class
-class Chosen:
+class SelectedFiles:
     """Files of a followed folder that a walk found before; an import takes these and walks no more.
 
     A file gets the audience `usual` if nothing states another one. `keeps`: an item keeps its audience unless

@@ -13,9 +13,9 @@ from pknd.formats.capture.sites.sources import names_in
 from pknd.library.sources.places import EXPORTS
 from pknd.storage.store.settings import FORMER_ADDRESSES
 
-_MOST_WIKIS = 100
-_MOST_NAMES = 100
-_LEAST_SHARED_NAMES = 3
+_MAX_WIKIS = 100
+_MAX_NAMES = 100
+_MIN_SHARED_NAMES = 3
 
 
 class _Wiki(NamedTuple):
@@ -41,10 +41,10 @@ class FormerAddresses:
         """List the addresses of an imported folder. `place` is the path by which it is known."""
         if not self._given and not self._known:
             return []
-        names = [_hash(name) for name in sorted(names_in(root))[:_MOST_NAMES]]
+        names = [_hash(name) for name in sorted(names_in(root))[:_MAX_NAMES]]
         if self._given:
             wiki = _Wiki(_hash(place), self._audience, names, [one for one in self._given if one])
-            self._known = [wiki, *(one for one in self._known if one.path != wiki.path)][:_MOST_WIKIS]
+            self._known = [wiki, *(one for one in self._known if one.path != wiki.path)][:_MAX_WIKIS]
             self.has_changed = True
             return wiki.addresses
         paths = {_hash(one) for one in (place, *place.parents)}
@@ -54,7 +54,7 @@ class FormerAddresses:
             one
             for one in self._known
             if one.audience == self._audience
-            and len({*names} & {*one.names}) >= max(_LEAST_SHARED_NAMES, len({*names, *one.names}) * 0.6)
+            and len({*names} & {*one.names}) >= max(_MIN_SHARED_NAMES, len({*names, *one.names}) * 0.6)
         )
         return found.addresses if (found := next(same, None) or next(alike, None)) else []
 

@@ -22,13 +22,13 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.placing import folders_of
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 
-def plan_front_pages(db: sqlite3.Connection, survey: Survey, people: PeopleView, now: int) -> Filing:
+def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleView, now: int) -> Filing:
     """Plan the moves, after the files of an import are stored; blocking. A person's move stays."""
     filing, taken = Filing(), set[tuple[str, str]]()
-    for name, state in _pages_beside_folders(db, survey):
+    for name, state in _pages_beside_folders(db, scan):
         if state.path is None or obstacle(state, people):
             continue
         tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
@@ -52,16 +52,16 @@ def plan_front_pages(db: sqlite3.Connection, survey: Survey, people: PeopleView,
     return filing
 
 
-def _pages_beside_folders(db: sqlite3.Connection, survey: Survey) -> Iterator[tuple[str, ItemState]]:
+def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[tuple[str, ItemState]]:
     """Yield the texts whose files lie beside a folder of their name, each after that name."""
-    places = {survey.path(number): one.file.path for number, one in survey.files.items()}
+    places = {scan.path(number): one.file.path for number, one in scan.files.items()}
     # A follower imports only what has changed, which may be the first subpage.
     for folder in {above for near in {path.parent for path in places} for above in (near, *near.parents)}:
         if folder.name:
             places.setdefault(path := Path(f"{folder}.md"), path)
     for path, place in places.items():
         is_beside = os.path.isdir(os.path.splitext(path)[0])  # noqa: PTH112, PTH122 - quicker, and never raises
-        if is_beside and path not in survey.teams.listed and (source := source_at(db, place)) is not None:
+        if is_beside and path not in scan.teams.listed and (source := source_at(db, place)) is not None:
             state = state_of(db, source.item)
             if state.kind in ("note", "page") and not (state.is_attached or state.is_trashed):
                 yield path.stem, state

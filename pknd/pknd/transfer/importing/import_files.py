@@ -55,9 +55,10 @@ from pknd.transfer.importing.account import account_of
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.continuing import continue_items, leave_in_place
+from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
-from pknd.transfer.importing.exports import Exports, join_exports
-from pknd.transfer.importing.file_selection import Chosen, ignored_files, waiting_folders, walk_of
+from pknd.transfer.importing.exports import ExportConverter, join_exports
+from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files, waiting_folders, walk_of
 from pknd.transfer.importing.kept_files import KeptFiles
 from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
@@ -66,14 +67,13 @@ from pknd.transfer.importing.ordering import order_tree
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.remembering import folder_entries, loose_entries, new_rows
-from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
+from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, failure
 from pknd.transfer.importing.team_wikis import restore_wikis
-from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.withheld import kept_narrow, uncovered_pictures, withheld_files
 
 _READ_AT_ONCE = 128
 _MANY_FILES = 5000
-MOST_FILES = 1_000_000
+MAX_FILES = 1_000_000
 _WITHDRAWN = "a page with its name and title was moved to other readers; share that one to undo the move"
 
 
@@ -122,7 +122,7 @@ class Importer:
         self._publisher = publisher
         self._config = config
         self._turn = asyncio.Lock()
-        self._exports = Exports(env, publisher.check_bytes)
+        self._exports = ExportConverter(env, publisher.check_bytes)
 
     @property
     def people(self) -> PeopleView:
@@ -132,7 +132,7 @@ class Importer:
     async def run(
         self,
         request: ImportRequest,
-        chosen: Chosen | None = None,
+        chosen: SelectedFiles | None = None,
         unread: Mapping[Path, OSError] | None = None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import, with progress events and the summary last. All files are read first, then written. Exports
@@ -142,13 +142,13 @@ class Importer:
         """
         async with (
             nullcontext() if request.dry_run else self._turn,
-            aclosing(self._run(request, chosen, Unfolded(unread=dict(unread or {})))) as steps,
+            aclosing(self._run(request, chosen, ConvertedExports(unread=dict(unread or {})))) as steps,
         ):
             async for step in steps:
                 yield step
 
     async def _run(
-        self, request: ImportRequest, chosen: Chosen | None, unfolded: Unfolded
+        self, request: ImportRequest, chosen: SelectedFiles | None, converted: ConvertedExports
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         for path in request.paths:
             if not Path(path).is_absolute():
@@ -163,12 +163,12 @@ class Importer:
         try:
             # A followed folder is never an export: its files change one by one.
             named = [Path(path) for path in request.paths if chosen is None and not request.as_followed]
-            writing = self._exports.write_out(named, unfolded, request)
-            async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
+            writing = self._exports.write_out(named, converted, request)
+            async with aclosing(writing), aclosing(self._import(request, converted, pool, chosen)) as steps:
                 async for progress in writing:
                     yield progress
                 async for step in steps:
-                    if isinstance(told := unfolded.told(step), ImportSummary):
+                    if isinstance(told := converted.told(step), ImportSummary):
                         summary = told
                     else:
                         yield told
@@ -176,49 +176,53 @@ class Importer:
             try:
                 await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
-                await over(asyncio.ensure_future(asyncio.to_thread(unfolded.conversions.remove)))
-                await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
+                await over(asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove)))
+                await self._exports.close(converted, is_kept=request.dry_run and summary is not None)
         if summary is not None:
             if summary.imported + summary.unchanged >= _MANY_FILES:
                 await asyncio.to_thread(release_free_memory)
             yield summary
 
     async def _import(
-        self, request: ImportRequest, unfolded: Unfolded, pool: AnalysisPool, chosen: Chosen | None
+        self,
+        request: ImportRequest,
+        converted: ConvertedExports,
+        pool: AnalysisPool,
+        chosen: SelectedFiles | None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         await renew_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         named = [Path(path) for path in request.paths]
-        request = unfolded.request(request)
+        request = converted.request(request)
         walked = walk_of(request) if chosen is None else chosen.found
         found = await asyncio.to_thread(list, walked)
-        if len(found) > MOST_FILES:
-            raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
+        if len(found) > MAX_FILES:
+            raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MAX_FILES} at once")
         files = [one.path for one in found if one.problem is None and one.ignored is None]
         left_out = [one for one in found if one.problem is not None or one.ignored is not None]
-        left_out += [waiting_file(path, path.parent, error) for path, error in unfolded.unread.items()]
+        left_out += [waiting_file(path, path.parent, error) for path, error in converted.unread.items()]
         del found
         roots = [Path(path) for path in request.paths]
         people = self._publisher.people
         if chosen is None:
             check_writer(people, request.audience)
         default = self._config.config.default_audience if chosen is None else chosen.usual
-        survey = await self._env.store.read(
-            lambda db: begin_survey(
-                db, roots, people=people, request=request, default=default, unfolded=unfolded
+        scan = await self._env.store.read(
+            lambda db: begin_scan(
+                db, roots, people=people, request=request, default=default, converted=converted
             )
         )
         if chosen is not None:
-            survey.keeps, survey.renamed, survey.doubted = chosen.keeps, chosen.renamed, chosen.doubted
-        survey.is_followed = chosen is not None or request.as_followed
+            scan.keeps, scan.renamed, scan.doubted = chosen.keeps, chosen.renamed, chosen.doubted
+        scan.is_followed = chosen is not None or request.as_followed
         if not request.dry_run:
             await self._remember(left_out)
-        conversions, omissions = unfolded.conversions, unfolded.omissions
+        conversions, omissions = converted.conversions, converted.omissions
         files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
         wanted = await asyncio.to_thread(
             lambda: [
                 one
-                for one in unfolded.convertible(files)
-                if not (survey.sites.holds_back(one) or one in survey.teams.listed)
+                for one in converted.convertible(files)
+                if not (scan.sites.holds_back(one) or one in scan.teams.listed)
             ]
         )
         converting = conversions.convert(
@@ -232,27 +236,27 @@ class Importer:
         for at in range(0, len(files), _READ_AT_ONCE):
             part = files[at : at + _READ_AT_ONCE]
             await asyncio.to_thread(
-                self._env.store.read_now, partial(survey.read, files=self._env.store.files, paths=part)
+                self._env.store.read_now, partial(scan.read, files=self._env.store.files, paths=part)
             )
             if not request.dry_run:
                 # Processes start while the other files are read.
-                await asyncio.to_thread(pool.expect, survey.new_chars * len(files) // (at + len(part)))
+                await asyncio.to_thread(pool.expect, scan.new_chars * len(files) // (at + len(part)))
             yield Progress(at + len(part), None, shown(part[-1]))
-        kept, store = KeptFiles(survey, request, chosen), self._env.store
-        following = partial(survey.follow_texts, files=store.files, earlier=chosen.moves if chosen else {})
+        kept, store = KeptFiles(scan, request, chosen), self._env.store
+        following = partial(scan.follow_texts, files=store.files, earlier=chosen.moves if chosen else {})
         await asyncio.to_thread(store.read_now, following)
         await asyncio.to_thread(store.read_now, kept.look_up)
         if chosen is not None:
-            await asyncio.to_thread(_leave_changed, survey, chosen)
-        await asyncio.to_thread(survey.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
-        planned = await asyncio.to_thread(self._plan, survey, request, kept)
-        withheld = await asyncio.to_thread(withheld_files, survey, people, refuses=chosen is None)
-        uncovered = uncovered_pictures(survey, planned.new)
+            await asyncio.to_thread(_leave_changed, scan, chosen)
+        await asyncio.to_thread(scan.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
+        planned = await asyncio.to_thread(self._plan, scan, request, kept)
+        withheld = await asyncio.to_thread(withheld_files, scan, people, refuses=chosen is None)
+        uncovered = uncovered_pictures(scan, planned.new)
         writer = BatchWriter(
             self._env,
             self._publisher,
             pool,
-            survey,
+            scan,
             planned.new,
             planned.placing,
             traces=request.keep_metadata,
@@ -262,7 +266,7 @@ class Importer:
         if request.dry_run and chosen is None:
             for seen, (number, one) in enumerate(planned.new.items(), 1):
                 if one.audience != PRIVATE and suffix_of(one.file.path.name) in LAID_OUT:
-                    done.notes += await asyncio.to_thread(_hidden_parts, survey, number, self._publisher)
+                    done.notes += await asyncio.to_thread(_hidden_parts, scan, number, self._publisher)
                     yield Progress(seen, len(planned.new), shown(one.file.path))
         if not request.dry_run:
             if kept.has_changes:
@@ -270,21 +274,21 @@ class Importer:
             # First, since the doubt may come from the items that are noted next.
             if planned.doubted:
                 await self._env.store.write(partial(note_doubted, files=planned.doubted))
-            if survey.returned is not None and (found_again := survey.returned.found):
+            if scan.returned is not None and (found_again := scan.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
                 yield progress
-            if survey.sites.addresses.has_changed:
-                await self._env.store.write(survey.sites.addresses.keep)
-            if moved := _relocated(survey):
+            if scan.sites.addresses.has_changed:
+                await self._env.store.write(scan.sites.addresses.keep)
+            if moved := _relocated(scan):
                 await store.write(partial(relocate_sources, moved=moved))
             await self._note_same(planned)
             async with aclosing(writer.write(named)) as steps:
                 async for progress in steps:
                     yield progress
-            await self._note_standalone(survey, set(named), done.stored)
+            await self._note_standalone(scan, set(named), done.stored)
             late = [] if done.is_volume_full else planned.late
-            async for step in relink(self._env, self._publisher, survey, late):
+            async for step in relink(self._env, self._publisher, scan, late):
                 linked += step.linked
                 done.notes += [_not_linked(path, error) for path, error in step.failed]
                 yield Progress(step.seen, len(late), "links")
@@ -292,12 +296,12 @@ class Importer:
             pairs = [(planned.new[number], old) for number, old in replaced.items() if number in done.stored]
             async for progress in leave_notices(self._env.store, self._publisher, pairs):
                 yield progress
-            books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
+            books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if converted.exports else ())]
             is_named = request.pages and not planned.placing.nameless
             ordering = order_tree(
-                self._env, self._publisher, survey, books, since, makes_folders=is_named, batch=writer.mark
+                self._env, self._publisher, scan, books, since, makes_folders=is_named, batch=writer.mark
             )
-            wikis = restore_wikis(self._env, self._publisher, unfolded, writer.mark)
+            wikis = restore_wikis(self._env, self._publisher, converted, writer.mark)
             for work in (ordering, wikis) if books else ():
                 async with aclosing(work):
                     async for said in work:
@@ -308,27 +312,27 @@ class Importer:
         gone, more = await asyncio.to_thread(
             gone_from,
             self._env,
-            unfolded.others(roots) if chosen is None else (),
+            converted.others(roots) if chosen is None else (),
             [*files, *(one.path for one in left_out)],
-            planned.elsewhere.union(survey.moves.values()),
+            planned.elsewhere.union(scan.moves.values()),
         )
         new = {number: one for number, one in planned.new.items() if number in done.stored or request.dry_run}
         yield ImportSummary(
             len(new),
             len(planned.same),
-            (*_problems(left_out), *survey.failed, *done.failed.values()),
+            (*_problems(left_out), *scan.failed, *done.failed.values()),
             dict(Counter(audience_label(people, one.audience) for one in new.values())),
             request.dry_run,
             tuple(planned.skipped),
             (
-                *_notes(survey, new),
+                *_notes(scan, new),
                 *withheld,
                 *kept.shared,
-                *kept_narrow(survey, {**planned.same, **new}, people),
+                *kept_narrow(scan, {**planned.same, **new}, people),
                 *(note for note in done.notes if not _repeats(note, uncovered)),
                 *more,
                 *planned.placing.notes,
-                *await self._env.store.read(lambda db: list(dead_links(db, people, survey, new))),
+                *await self._env.store.read(lambda db: list(dead_links(db, people, scan, new))),
             ),
             tuple(
                 left_for(left, people, moves=number in replaced)
@@ -344,11 +348,11 @@ class Importer:
             doubled=tuple(planned.placing.doubled),
             ignored=ignored_files(left_out),
             withheld=tuple(one.path for one in withheld),
-            with_place=0 if traces else _with_place(survey, new),
+            with_place=0 if traces else _with_place(scan, new),
             continued=tuple(planned.continued.values()),
             unconfirmed=tuple(planned.unconfirmed),
             cautions=(*uncovered, *planned.cautions),
-            account=await self._env.store.read(lambda db: account_of(db, survey, planned.same | new, people)),
+            account=await self._env.store.read(lambda db: account_of(db, scan, planned.same | new, people)),
             kept_back=(*kept.waiting, *waiting_folders(left_out)),
         )
 
@@ -361,44 +365,42 @@ class Importer:
         if rows:
             await store.write(partial(remember, rows=rows, now=self._env.now()))
 
-    def _plan(self, survey: Survey, request: ImportRequest, kept_files: KeptFiles) -> _Planned:
+    def _plan(self, scan: ImportScan, request: ImportRequest, kept_files: KeptFiles) -> _Planned:
         """Plan all files that were read; blocking."""
         planned, people = _Planned(), self.people
-        self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
+        self._env.store.read_now(partial(scan.add_published, files=self._env.store.files))
         if not request.again:
-            planned.doubted = self._env.store.read_now(
-                partial(find_doubted, survey=survey, me=self.people.me)
-            )
+            planned.doubted = self._env.store.read_now(partial(find_doubted, scan=scan, me=self.people.me))
         self._env.store.read_now(kept_files.hold_notes)
-        survey.resolve()
+        scan.resolve()
         self._env.store.read_now(kept_files.hold_attachments)
 
-        def add(db: sqlite3.Connection, one: Surveyed) -> Plan:
-            traces = request.keep_metadata and survey.path(one.number) == one.file.path
+        def add(db: sqlite3.Connection, one: ScannedFile) -> Plan:
+            traces = request.keep_metadata and scan.path(one.number) == one.file.path
             plan = plan_file(
                 db, self._env.store.files, one.file, one.readers, one.source, one.noted, people, traces=traces
             )
             if one.returns and one.source and one.source.digest == one.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
             elif one.returns:
-                premises, is_erased = (
-                    plan.premises + one.returns.checked,
+                preconditions, is_erased = (
+                    plan.preconditions + one.returns.checked,
                     plan.is_erased and not one.returns.checked,
                 )
-                plan = replace(plan, premises=premises, is_erased=is_erased, is_exported=True)
+                plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
             # A follower does not open again what the user has closed.
-            elif request.pages and not (survey.keeps and plan.before is not None):
+            elif request.pages and not (scan.keeps and plan.before is not None):
                 plan = as_page(db, plan)
-            if one.file.path in survey.moves:
+            if one.file.path in scan.moves:
                 plan = replace(plan, is_relocated=True)
             planned.add(one.number, plan, again=request.again)
             if plan.before is None and one.number in planned.new:
                 # Links to the file mean the item that it becomes now.
-                survey.items.pop(one.number, None)
+                scan.items.pop(one.number, None)
             return plan
 
         def work(db: sqlite3.Connection) -> None:
-            for one in survey.files.values():
+            for one in scan.files.values():
                 if one.returns and one.returns.obstacle:
                     planned.skipped.append(FileNote(shown(one.file.path), one.returns.obstacle))
                 elif one.is_retracted or one.is_doubted:
@@ -408,13 +410,13 @@ class Importer:
                 elif not one.is_kept_back:
                     add(db, one)
             # A file finds its item by the folder that it would get as a new one.
-            placer = Placer(db, survey, request, people, self._env.now())
+            placer = Placer(db, scan, request, people, self._env.now())
             planned.placing = placer.plan(
-                {at: one for at, one in (planned.new | planned.same).items() if not survey.files[at].returns}
+                {at: one for at, one in (planned.new | planned.same).items() if not scan.files[at].returns}
             )
             found = continue_items(
                 db,
-                survey,
+                scan,
                 planned.new,
                 planned.placing,
                 people,
@@ -426,14 +428,14 @@ class Importer:
                 for at, why in sorted(found.held.items())
             }
             planned.skipped += held.values()
-            kept = {at: said for at, said in found.matched.items() if add(db, survey.files[at]).before}
+            kept = {at: said for at, said in found.matched.items() if add(db, scan.files[at]).before}
             leave_in_place(planned.placing, kept | held)
             planned.continued = {
                 at: said for at, said in kept.items() if at in planned.new or at in planned.same
             }
             planned.unconfirmed = found.unconfirmed
             planned.late = [
-                at for at, plan in planned.same.items() if may_lack_links(db, survey, at, plan, people.me)
+                at for at, plan in planned.same.items() if may_lack_links(db, scan, at, plan, people.me)
             ]
 
         self._env.store.read_now(work)
@@ -449,9 +451,9 @@ class Importer:
         if placing.tops:
             await self._env.store.write(placing.keep_tops)
 
-    async def _note_standalone(self, survey: Survey, named: Container[Path], stored: Iterable[int]) -> None:
+    async def _note_standalone(self, scan: ImportScan, named: Container[Path], stored: Iterable[int]) -> None:
         """Note the pictures and documents that the user named one by one, and that no note shows."""
-        files = (survey.files[number] for number in stored)
+        files = (scan.files[number] for number in stored)
         paths = [
             one.file.path for one in files if one.is_shown and not one.readers.most and one.file.path in named
         ]
@@ -488,16 +490,16 @@ class Importer:
             await self._env.store.write(work)
 
 
-def _leave_changed(survey: Survey, chosen: Chosen) -> None:
+def _leave_changed(scan: ImportScan, chosen: SelectedFiles) -> None:
     postponed = chosen.postponed()
-    for number, one in list(survey.files.items()):
+    for number, one in list(scan.files.items()):
         if str(one.file.path) in postponed:
-            survey.leave(number)
+            scan.leave(number)
 
 
-def _relocated(survey: Survey) -> list[tuple[Source, Path]]:
+def _relocated(scan: ImportScan) -> list[tuple[Source, Path]]:
     """List the items that have followed their texts, each with its new path."""
-    moved = (file for file in survey.files.values() if file.file.path in survey.moves) if survey.moves else ()
+    moved = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
     return [(file.source, file.file.path) for file in moved if file.source is not None]
 
 
@@ -517,27 +519,27 @@ def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:
     return [failure(one.path, one.problem) for one in found if one.problem is not None]
 
 
-def _notes(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
+def _notes(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]:
     return [
         FileNote(shown(plan.file.path), note)
         for number, plan in new.items()
-        for note in survey.files[number].notes
+        for note in scan.files[number].notes
     ]
 
 
-def _hidden_parts(survey: Survey, number: int, publisher: Publisher) -> list[FileNote]:
+def _hidden_parts(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
     """Warn of what a document hides, before it is shared."""
     try:
-        warnings = publisher.described(survey.captured(number)).warnings
+        warnings = publisher.described(scan.parsed_content(number)).warnings
     except DomainError as error:
         warnings = (error.line(),)
-    path = shown(survey.unfolded.conversions.on_disk(survey.path(number)))
-    return [FileNote(path, one) for one in warnings if one not in survey.files[number].notes]
+    path = shown(scan.converted.conversions.on_disk(scan.path(number)))
+    return [FileNote(path, one) for one in warnings if one not in scan.files[number].notes]
 
 
-def _with_place(survey: Survey, new: dict[int, Plan]) -> int:
+def _with_place(scan: ImportScan, new: dict[int, Plan]) -> int:
     """Count the pictures and films for others that may say where they were taken."""
-    return sum(survey.files[number].has_place and one.audience != PRIVATE for number, one in new.items())
+    return sum(scan.files[number].has_place and one.audience != PRIVATE for number, one in new.items())
 
 
 def _files(new: dict[int, Plan], people: PeopleView) -> tuple[PlannedFile, ...]:

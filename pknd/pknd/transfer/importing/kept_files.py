@@ -28,9 +28,9 @@ from pknd.storage.store.sources.source_files import (
     sources_with_content,
 )
 from pknd.transfer.importing.file_marks import Marks, marks_of
-from pknd.transfer.importing.file_selection import Chosen
+from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.remembering import MAX_IN_FOLDERS
-from pknd.transfer.importing.survey import Survey, Surveyed
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 _LIKE_NARROWER = "it has the text or the name of a note for fewer readers"
 WHY: dict[str, str] = {
@@ -54,11 +54,11 @@ class _Match:
 class KeptFiles:
     """Check of one import's files against the memory. Its methods block, and are called in their order."""
 
-    def __init__(self, survey: Survey, request: ImportRequest, chosen: Chosen | None) -> None:
+    def __init__(self, scan: ImportScan, request: ImportRequest, chosen: SelectedFiles | None) -> None:
         self.waiting: list[FileNote] = []
         self.shared: list[FileNote] = []
         """Files that a script shares without a yes."""
-        self._survey = survey
+        self._scan = scan
         self._request = request
         self._chosen = chosen
         self._allowed = set(map(Path, request.also))
@@ -91,7 +91,7 @@ class KeptFiles:
     def hold_attachments(self, db: sqlite3.Connection) -> None:
         """Decide on the other files, whose readers are known once the links are."""
         self._decide(db, attachments=True)
-        for number, file in self._survey.files.items():
+        for number, file in self._scan.files.items():
             if not file.is_kept_back:
                 self._note_narrower(number, file)
 
@@ -109,12 +109,10 @@ class KeptFiles:
                 release(db, place, PRIVATE)
         remember(db, self._rows, now)
 
-    def _on_disk(self) -> Iterator[tuple[int, Surveyed]]:
-        return (
-            (number, file) for number, file in self._survey.files.items() if self._survey.is_on_disk(file)
-        )
+    def _on_disk(self) -> Iterator[tuple[int, ScannedFile]]:
+        return ((number, file) for number, file in self._scan.files.items() if self._scan.is_on_disk(file))
 
-    def _narrower_items(self, db: sqlite3.Connection, file: Surveyed) -> Iterator[Kept]:
+    def _narrower_items(self, db: sqlite3.Connection, file: ScannedFile) -> Iterator[Kept]:
         """Describe the items for fewer readers whose text or path a file has taken."""
         content = file.file.content
         if file.source is not None and file.source.file.content == content:
@@ -128,12 +126,12 @@ class KeptFiles:
                 yield Kept(b"", b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0)
 
     def _is_neighbour(self, source: Source) -> bool:
-        return any(source.path.is_relative_to(root) for root in self._survey.typed)
+        return any(source.path.is_relative_to(root) for root in self._scan.typed)
 
     def _folders_above(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, Kept]]:
         if folder not in self._folders:
             found: list[tuple[Path, Kept]] = []
-            if any(map(folder.is_relative_to, self._survey.typed)):
+            if any(map(folder.is_relative_to, self._scan.typed)):
                 found += self._folders_above(db, folder.parent) if folder != folder.parent else ()
                 if (marks := marks_of(folder)) is not None:
                     rows = kept_like(db, marks.place, marks.identity)
@@ -143,7 +141,7 @@ class KeptFiles:
 
     def _decide(self, db: sqlite3.Connection, *, attachments: bool) -> None:
         for number, match in self._matches.items():
-            file = self._survey.files.get(number)
+            file = self._scan.files.get(number)
             marks = self._marks.get(number)
             if file is None or marks is None or file.is_shown != attachments:
                 continue
@@ -160,25 +158,25 @@ class KeptFiles:
             else:
                 self._hold(file, marks, causes)
 
-    def _restricts(self, row: Kept, file: Surveyed, audience: str) -> bool:
+    def _restricts(self, row: Kept, file: ScannedFile, audience: str) -> bool:
         is_widened = file.readers.widen and file.before not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
         if row.reason in _OF_ITEMS and (file.readers.most or is_widened):
             return False
-        return widens(row.audience, audience, self._survey.people)
+        return widens(row.audience, audience, self._scan.people)
 
-    def _is_out(self, db: sqlite3.Connection, file: Surveyed, audience: str) -> bool:
+    def _is_out(self, db: sqlite3.Connection, file: ScannedFile, audience: str) -> bool:
         """Tell whether the file's readers have its content already."""
         if file.source is not None and file.source.digest == file.file.digest:
             return True
         content = b"" if file.is_blank else file.file.content
         twins = sources_with_content(db, content) if content else []
         audiences = (audience_of_source(db, twin) or PRIVATE for twin in twins)
-        return any(not widens(has, audience, self._survey.people) for has in audiences)
+        return any(not widens(has, audience, self._scan.people) for has in audiences)
 
-    def _has_yes(self, file: Surveyed, match: _Match, causes: Sequence[Kept]) -> bool:
+    def _has_yes(self, file: ScannedFile, match: _Match, causes: Sequence[Kept]) -> bool:
         path = file.file.path
-        if self._request.share_kept or path in self._survey.typed:
+        if self._request.share_kept or path in self._scan.typed:
             return True
         if self._request.everything and not _has_private_item(causes):
             return True
@@ -187,7 +185,7 @@ class KeptFiles:
         is_stated = file.readers.stated not in (None, PRIVATE)
         return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
-    def _is_script_free(self, file: Surveyed, causes: Sequence[Kept]) -> bool:
+    def _is_script_free(self, file: ScannedFile, causes: Sequence[Kept]) -> bool:
         """Let a script share what it always did, except for a private item's text."""
         is_script = (
             self._chosen is None and self._request.share_kept is None and not self._request.as_followed
@@ -198,7 +196,7 @@ class KeptFiles:
         self.shared.append(FileNote(shown(file.file.path), note))
         return True
 
-    def _hold(self, file: Surveyed, marks: Marks, causes: Sequence[Kept]) -> None:
+    def _hold(self, file: ScannedFile, marks: Marks, causes: Sequence[Kept]) -> None:
         file.is_kept_back = True
         self._waiting_paths.append(file.file.path)
         self.waiting.append(FileNote(shown(file.file.path), WHY[causes[0].reason]))
@@ -206,15 +204,15 @@ class KeptFiles:
         if len(self.waiting) <= MAX_IN_FOLDERS and (row := lasting_row(marks, causes)) is not None:
             self._rows.append(row)
 
-    def _note_narrower(self, number: int, file: Surveyed) -> None:
+    def _note_narrower(self, number: int, file: ScannedFile) -> None:
         """Remember a file that has fewer readers than its neighbours."""
-        survey = self._survey
+        scan = self._scan
         path = file.file.path
         audience = file.readers.audience(file.before)[0]
-        usual = survey.default if path in survey.typed else survey.asked or survey.default
-        if file.is_retracted or file.is_doubted or not widens(audience, usual, survey.people):
+        usual = scan.default if path in scan.typed else scan.asked or scan.default
+        if file.is_retracted or file.is_doubted or not widens(audience, usual, scan.people):
             return
-        if survey.is_on_disk(file) and (marks := self._marks.get(number) or marks_of(path)) is not None:
+        if scan.is_on_disk(file) and (marks := self._marks.get(number) or marks_of(path)) is not None:
             self._rows.append(marks.kept(Reason.NARROWER, audience))
 
 

@@ -17,16 +17,16 @@ from pathlib import Path
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.formats.capture.exports.unfolding import NoteFacts, key_of
+from pknd.formats.capture.exports.conversion import NoteFacts, key_of
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.files import ADDED_TO
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
-from pknd.transfer.importing.unfolded import Export
+from pknd.transfer.importing.converted_exports import Export
 from pknd.transfer.importing.vault_folders import nested_tag
 
-_MOST_COMPARED = 50
+_MAX_COMPARED_TITLES = 50
 """A program may have made thousands of notes in one second. Then only those of one title are compared."""
 
 
@@ -37,16 +37,16 @@ class KnownBookmarks:
         self._me = me
         self._by_address: dict[str, Record] | None = None
 
-    def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
+    def take(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Find the item of an address, once. It counts as unchanged if the export adds nothing to it."""
-        if captured.kind is not ItemKind.BOOKMARK or captured.url is None:
+        if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
             return None
         if self._by_address is None:
             self._by_address = self._read(db)
-        record = self._by_address.pop(captured.url, None)
+        record = self._by_address.pop(parsed.url, None)
         if record is None or not isinstance(record.body, Item):
             return None
-        adds = bool(captured.text) or not set(captured.tags) <= set(record.body.tags)
+        adds = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
         return Source(replace(file, digest=ADDED_TO) if adds else file, record.item_id, record.id)
 
     def _read(self, db: sqlite3.Connection) -> dict[str, Record]:
@@ -112,7 +112,7 @@ def _read(
 
 
 def _candidates(by_title: dict[str, list[_Earlier]], note: NoteFacts) -> list[_Earlier]:
-    if note.created is None or len(by_title) > _MOST_COMPARED:
+    if note.created is None or len(by_title) > _MAX_COMPARED_TITLES:
         return by_title.get(_plain(note.title), [])
     return [one for same_title in by_title.values() for one in same_title]
 

@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.copies import body_of, loses_readers, notice_draft
-from pknd.library.publishing.premises import replanning
+from pknd.library.publishing.preconditions import replanning
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan
@@ -27,7 +27,7 @@ from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import IGNORED_ITEM
 from pknd.storage.store.sources.left_items import left_below
@@ -41,7 +41,7 @@ _NOBODY = "nobody"
 
 def replaced_versions(
     db: sqlite3.Connection, plans: Mapping[int, Plan], people: PeopleView
-) -> dict[int, Held]:
+) -> dict[int, StoredRecord]:
     """Find the earlier items that can end: nobody loses them, and they have no edit that their file lacks."""
     found = {}
     for number, plan in plans.items():
@@ -58,7 +58,7 @@ def replaced_versions(
 
 
 async def leave_notices(
-    store: Store, publisher: Publisher, replaced: list[tuple[Plan, Held]]
+    store: Store, publisher: Publisher, replaced: list[tuple[Plan, StoredRecord]]
 ) -> AsyncGenerator[Progress, None]:
     """End the earlier items of files whose new items are stored."""
 
@@ -70,7 +70,7 @@ async def leave_notices(
         yield Progress(at, len(replaced), "earlier pages")
 
 
-def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[UnsignedVersion]:
+def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, StoredRecord]]) -> list[UnsignedVersion]:
     return [
         notice_draft(db, [old], new.item)
         for plan, old in replaced

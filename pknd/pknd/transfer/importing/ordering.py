@@ -26,7 +26,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import name_key
-from pknd.formats.capture.sites.navigation import Entry
+from pknd.formats.capture.sites.navigation import MenuEntry
 from pknd.library.editing.filing import Filing, file_items, obstacle, place_items, set_folders
 from pknd.library.editing.ranks import Key, new_ranks
 from pknd.library.links.tables import targets_in
@@ -38,14 +38,14 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records import trees
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.item_names import NAMED
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree
 from pknd.storage.store.settings import APPLIED_CONTENTS, APPLIED_NAVIGATION, Setting
 from pknd.storage.store.sources.source_files import path_of, source_at
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.book_outline import (
-    Chapter,
+    OutlineEntry,
     Spot,
     orders,
     plain_label,
@@ -54,11 +54,11 @@ from pknd.transfer.importing.book_outline import (
     titles,
 )
 from pknd.transfer.importing.front_pages import plan_front_pages
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 _CONTENTS = "SUMMARY.md"
 _NAVIGATION = "the navigation"
-_MOST_UNFILED = 15
+_MAX_UNFILED_PAGES = 15
 """So few pages are taken in at a glance, and folders would only hide them."""
 
 _Plan = tuple[Filing, bytes, tuple[Setting[bytes], ...]]
@@ -68,7 +68,7 @@ _Plan = tuple[Filing, bytes, tuple[Setting[bytes], ...]]
 async def order_tree(
     env: Environment,
     publisher: Publisher,
-    survey: Survey,
+    scan: ImportScan,
     roots: Sequence[Path],
     since: int,
     *,
@@ -84,7 +84,7 @@ async def order_tree(
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
         return item is not None and (state := state_of(db, item)).owner == people.me and state.begun >= since
 
-    def plan(db: sqlite3.Connection, file: Path, held: Held) -> _Plan | None:
+    def plan(db: sqlite3.Connection, file: Path, held: StoredRecord) -> _Plan | None:
         key = APPLIED_CONTENTS.of(held.record.item_id)
         new, noted = _chapters(db, store.files, file, held), key.get(db)
         if not new or (packed := _packed(new)) == noted:
@@ -96,8 +96,8 @@ async def order_tree(
         old = None if noted is None else _unpacked(noted)
         return _Planner(db, people, env.now()).plan(held.record.audience, old, new), packed, (key,)
 
-    def plan_site(db: sqlite3.Connection, entries: Sequence[Entry], place: Path) -> _Plan | None:
-        new = [_chapter(db, survey, one, place) for one in entries]
+    def plan_site(db: sqlite3.Connection, entries: Sequence[MenuEntry], place: Path) -> _Plan | None:
+        new = [_chapter(db, scan, one, place) for one in entries]
         if (first := next((one.item for one in new if one.item), None)) is None:
             return None
         # A newer copy may lie in another folder, or begin with another page.
@@ -108,18 +108,18 @@ async def order_tree(
         old = None if noted is None else _unpacked(noted)
         return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed, keys
 
-    def sections(db: sqlite3.Connection, entries: Sequence[Entry]) -> dict[Cid, str]:
-        chapters = [_chapter(db, survey, one, Path()) for one in entries]
+    def sections(db: sqlite3.Connection, entries: Sequence[MenuEntry]) -> dict[Cid, str]:
+        chapters = [_chapter(db, scan, one, Path()) for one in entries]
         new = {one.item for one in chapters if one.item and is_new(db, one.item)}
         return _Planner(db, people, env.now()).sections(chapters, new) if new else {}
 
     plans: list[Callable[[sqlite3.Connection], _Plan | None]] = []
     if roots:
-        plans.append(lambda db: (plan_front_pages(db, survey, people, env.now()), b"", ()))
-    for place, entries in await asyncio.to_thread(_navigations, survey) if roots else ():
+        plans.append(lambda db: (plan_front_pages(db, scan, people, env.now()), b"", ()))
+    for place, entries in await asyncio.to_thread(_navigations, scan) if roots else ():
         plans.append(partial(plan_site, entries=entries, place=place))
         pages = [one.page for one in entries if one.page]
-        if makes_folders and len(pages) > _MOST_UNFILED and len({page.parent for page in pages}) == 1:
+        if makes_folders and len(pages) > _MAX_UNFILED_PAGES and len({page.parent for page in pages}) == 1:
             async with aclosing(
                 file_items(store, publisher, await store.read(partial(sections, entries=entries)), batch)
             ) as moves:
@@ -163,7 +163,9 @@ class _Planner:
         self._filing = Filing()
         self._front = cache(self._front_of)
 
-    def plan(self, audience: str | None, old: Sequence[Chapter] | None, new: Sequence[Chapter]) -> Filing:
+    def plan(
+        self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
+    ) -> Filing:
         """Plan the settings from contents for `audience`. Without `old` ones, only fill in gaps."""
         # A page whose file has moved has lost its rank, and counts as new.
         links = {(_hash(one.href), one.item) for one in new}
@@ -188,13 +190,13 @@ class _Planner:
                     self._filing.set_folder(tree, path, title=title)
         return self._filing
 
-    def sections(self, chapters: Sequence[Chapter], new: Container[Cid]) -> dict[Cid, str]:
+    def sections(self, chapters: Sequence[OutlineEntry], new: Container[Cid]) -> dict[Cid, str]:
         found: dict[Cid, str] = {}
         for spots in self._spots(chapters).values():
             found |= section_folders(_told(chapters, spots), spots, new)
         return found
 
-    def _spots(self, chapters: Sequence[Chapter]) -> dict[str, dict[Cid, Spot]]:
+    def _spots(self, chapters: Sequence[OutlineEntry]) -> dict[str, dict[Cid, Spot]]:
         """Find the listed items in the trees of their circles, or else in the user's own."""
         found: dict[str, dict[Cid, Spot]] = {}
         for state in (state_of(self._db, one.item) for one in chapters if one.item is not None):
@@ -241,34 +243,35 @@ class _Planner:
         return whole_tree(self._db, tree, self._view.me, self._now)
 
 
-def _told(chapters: Sequence[Chapter], spots: Container[Cid | None]) -> list[Chapter]:
+def _told(chapters: Sequence[OutlineEntry], spots: Container[Cid | None]) -> list[OutlineEntry]:
     """Blank the labels of the pages that a tree lacks, which may be private."""
     return [one._replace(label="") if one.href and one.item not in spots else one for one in chapters]
 
 
-def _navigations(survey: Survey) -> list[tuple[Path, list[Entry]]]:
+def _navigations(scan: ImportScan) -> list[tuple[Path, list[MenuEntry]]]:
     """List the navigations of sites and exports, each after the path by which it is known; blocking."""
-    found = list(survey.sites.navigations())
-    for export in survey.unfolded.exports:
+    found = list(scan.sites.navigations())
+    for export in scan.converted.exports:
         folder = export.out.folder
         entries = [
-            Entry(depth, title, folder / path if path else None) for depth, title, path in export.out.outline
+            MenuEntry(depth, title, folder / path if path else None)
+            for depth, title, path in export.out.outline
         ]
         if first := next((one.page for one in entries if one.page), None):
-            found.append((survey.unfolded.place(first), entries))
+            found.append((scan.converted.place(first), entries))
     return found
 
 
-def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry, top: Path) -> Chapter:
+def _chapter(db: sqlite3.Connection, scan: ImportScan, entry: MenuEntry, top: Path) -> OutlineEntry:
     label = plain_label(entry.label)
     if entry.page is None:
-        return Chapter(entry.depth, label)
-    place = survey.unfolded.place(entry.page)
+        return OutlineEntry(entry.depth, label)
+    place = scan.converted.place(entry.page)
     source = source_at(db, place)
     # An export knows an entry by its key, so its folder tells that it has moved.
     folder = "" if source is None or place == entry.page else entry.page.parent.name
-    is_top = entry.page.parent in survey.unfolded.folders
-    return Chapter(
+    is_top = entry.page.parent in scan.converted.folders
+    return OutlineEntry(
         entry.depth,
         label,
         f"{str(place).removeprefix(str(top))}/{'' if is_top else folder}",
@@ -276,7 +279,7 @@ def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry, top: Path) ->
     )
 
 
-def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, Held]]:
+def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, StoredRecord]]:
     """Find the tables of contents below some paths, each in the version that its file has."""
     rows = db.execute(
         f"SELECT DISTINCT source.path, source.record FROM {NAMED}"  # noqa: S608
@@ -292,7 +295,9 @@ def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Pa
     return found
 
 
-def _colleagues_version(db: sqlite3.Connection, held: Held, me: AuthorId, since: int) -> Held | None:
+def _colleagues_version(
+    db: sqlite3.Connection, held: StoredRecord, me: AuthorId, since: int
+) -> StoredRecord | None:
     """Find the version that the file had before this import, if a colleague imported it."""
     line = (held, *held_versions(db, held.record.replaces))
     earlier = (one for one in line if one.record.author != me or one.record.time < since)
@@ -301,7 +306,9 @@ def _colleagues_version(db: sqlite3.Connection, held: Held, me: AuthorId, since:
     return None if last is None or last.record.author == me else last
 
 
-def _chapters(db: sqlite3.Connection, files: BlockFiles, file: Path, held: Held) -> list[Chapter]:
+def _chapters(
+    db: sqlite3.Connection, files: BlockFiles, file: Path, held: StoredRecord
+) -> list[OutlineEntry]:
     """Read the contents. Only the items of this machine's files count, whatever else they link to."""
     if (found := text_of(db, files, [held])) is None:
         return []
@@ -321,13 +328,13 @@ def _hash(words: str) -> str:
     return words and blake2b(words.encode(errors="replace"), digest_size=8).hexdigest()
 
 
-def _packed(chapters: Sequence[Chapter]) -> bytes:
+def _packed(chapters: Sequence[OutlineEntry]) -> bytes:
     rows = [(one.depth, _hash(one.label), _hash(one.href), (one.item or b"").hex()) for one in chapters]
     return json.dumps(rows).encode()
 
 
-def _unpacked(data: bytes) -> list[Chapter]:
+def _unpacked(data: bytes) -> list[OutlineEntry]:
     return [
-        Chapter(depth, label, href, Cid(bytes.fromhex(item)) or None)
+        OutlineEntry(depth, label, href, Cid(bytes.fromhex(item)) or None)
         for depth, label, href, item in json.loads(data)
     ]

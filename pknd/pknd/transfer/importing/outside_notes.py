@@ -15,14 +15,14 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.clutter import NEVER_TAKEN, PLACEHOLDER, clutter_file
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import cause_of, is_foreign, read_error, unless_absent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.links import possible_links
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import hrefs_of, private_hrefs
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.sources.carry_over import stored_text
@@ -32,7 +32,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 
-_MOST_FILES = 20_000
+_MAX_FILES_PER_FOLDER = 20_000
 """Of one folder that is left out; a cache may have millions."""
 _READ_BYTES = 1024 * 1024
 _OF_PROGRAMS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
@@ -47,7 +47,7 @@ def shown_before(
     db: sqlite3.Connection,
     files: BlockFiles,
     notes: Iterable[Source],
-    names: Names,
+    names: FileNameIndex,
     is_wanted: Callable[[int, Source], bool],
     errors: list[OSError],
 ) -> Iterator[tuple[int, str]]:
@@ -55,23 +55,23 @@ def shown_before(
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue
-        captured, audience = _as_published(db, files, note, errors), audience_of_source(db, note)
-        if captured is None or audience is None:
+        parsed, audience = _as_published(db, files, note, errors), audience_of_source(db, note)
+        if parsed is None or audience is None:
             continue
-        for hrefs, readers in ((hrefs_of(captured), audience), (private_hrefs(captured, audience), PRIVATE)):
+        for hrefs, readers in ((hrefs_of(parsed), audience), (private_hrefs(parsed, audience), PRIVATE)):
             found = {names.find(href, str(note.path)) for href in hrefs}
             yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
 
 
 def _as_published(
     db: sqlite3.Connection, files: BlockFiles, note: Source, errors: list[OSError]
-) -> Captured | None:
+) -> ParsedContent | None:
     """Read a note as it was published: from its file, or from the store if the file has changed."""
     cause = None
     try:
-        captured = capture_file(note.path)
-        if digest_of(note.path, captured) == note.digest:
-            return captured
+        parsed = capture_file(note.path)
+        if digest_of(note.path, parsed) == note.digest:
+            return parsed
     except (DomainError, OSError) as error:
         cause = cause_of(error, note.path)
     held = get(db, note.record)
@@ -85,7 +85,7 @@ def links_of_left_out(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
-    ignored = (islice(_files(file.path, errors), _MOST_FILES) for file in left_out if file.ignored)
+    ignored = (islice(_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.ignored)
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP):
             try:

@@ -37,7 +37,7 @@ from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.settings import IMPORT_TOP, Setting
 from pknd.storage.store.sources.source_files import Source, places_below
-from pknd.transfer.importing.survey import Survey
+from pknd.transfer.importing.scan import ImportScan
 
 _Groups = Mapping[tuple[Path, str], Mapping[int, Plan]]
 """Plans by their folder on the disk and their audience."""
@@ -102,11 +102,11 @@ class Placer:
     """Planner of the folders of one import; blocking."""
 
     def __init__(
-        self, db: sqlite3.Connection, survey: Survey, request: ImportRequest, people: PeopleView, now: int
+        self, db: sqlite3.Connection, scan: ImportScan, request: ImportRequest, people: PeopleView, now: int
     ) -> None:
-        self._db, self._survey, self._request, self._people, self._now = db, survey, request, people, now
+        self._db, self._scan, self._request, self._people, self._now = db, scan, request, people, now
         self._into = given_folder(request.folder)
-        self._exports = {one.out.folder: one for one in survey.unfolded.exports}
+        self._exports = {one.out.folder: one for one in scan.converted.exports}
         self._named = {path for path in map(Path, request.paths) if path.is_dir()}
         self._given = self._named | {one.file for one in self._exports.values()}
         self._known = cache(partial(import_top, db))
@@ -117,10 +117,10 @@ class Placer:
     def plan(self, plans: Mapping[int, Plan]) -> Placing:
         tops: dict[Path | None, dict[tuple[Path, str], dict[int, Plan]]] = {}
         for number, plan in plans.items():
-            key = self._survey.teams.folder_of(self._survey.path(number)), plan.audience
+            key = self._scan.teams.folder_of(self._scan.path(number)), plan.audience
             root = self._top(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
             tops.setdefault(root, {}).setdefault(key, {})[number] = plan
-        audience, names = self._survey.asked or self._survey.default, self._request.folder_names
+        audience, names = self._scan.asked or self._scan.default, self._request.folder_names
         for path in self._named:
             tops.setdefault(root := self._top(path, audience), {})
             known = self._known(path)
@@ -158,7 +158,7 @@ class Placer:
     def _is_untold(self, root: Path, folder: Path, audience: str) -> bool:
         """Tell whether a follower would share a new name from a private folder. Nobody reads its plan."""
         top = self._known(root)
-        if not self._survey.keeps or audience == PRIVATE or top is None or top.audience != PRIVATE:
+        if not self._scan.keeps or audience == PRIVATE or top is None or top.audience != PRIVATE:
             return False
         path = typed_path("/".join((top.into, *folder.relative_to(root).parts)))
         shared = TreeReader(self._db, Filter(audience=audience, now=self._now), self._people.me)
@@ -173,7 +173,7 @@ class Placer:
         if (export := _outermost(folder, self._exports)) is not None:
             return None if before else export
         request = self._request
-        is_restated = not self._survey.keeps and any((request.audience, self._into, request.folder_names))
+        is_restated = not self._scan.keeps and any((request.audience, self._into, request.folder_names))
         for path in reversed((folder, *folder.parents)):
             known = self._known(path)
             if path in self._named and (known is None or is_restated) and not before:
@@ -189,7 +189,7 @@ class Placer:
             return self._into
         key = root if export is None else export.file
         known, shares = self._known(key), self._request.folder_names
-        if known is not None and (key not in self._given or self._survey.keeps):
+        if known is not None and (key not in self._given or self._scan.keeps):
             return known.into
         # A wiki's folders are named after pages, and a newer export may have moved all of those.
         is_wiki = export is not None and export.format.is_wiki
@@ -199,10 +199,10 @@ class Placer:
                 return None
             if self._into is None:
                 return None
-        old = known or ImportTop(True, self._survey.default, self._earlier_into(root, groups))
+        old = known or ImportTop(True, self._scan.default, self._earlier_into(root, groups))
         top = ImportTop(
             old.shares_names if shares is None else shares,
-            self._survey.asked or old.audience,
+            self._scan.asked or old.audience,
             self._into or old.into,
         )
         if top != known:
@@ -217,7 +217,7 @@ class Placer:
             for plan in group.values()
             if plan.source is not None
         ]
-        if self._survey.keeps or [folder for folder, path in earlier if path is None] not in ([], [root]):
+        if self._scan.keeps or [folder for folder, path in earlier if path is None] not in ([], [root]):
             return True
         # A refusal on another machine shows only in the items.
         inner = {(folder, path) for folder, path in earlier if folder != root and not self._known(folder)}
@@ -249,12 +249,12 @@ class Placer:
         """Plan the files of one folder. `flat` is where they were put while its name was not shared."""
         placing, taken = self._placing, cache(partial(self._taken_names, path, audience))
         for number, plan in group.items():
-            listed = self._survey.teams.listed.get(self._survey.path(number))
+            listed = self._scan.teams.listed.get(self._scan.path(number))
             if listed is not None and listed.folder is None:
                 continue
             if plan.source is None or plan.before is None:
                 placing.paths[number] = path
-                file = self._survey.path(number)
+                file = self._scan.path(number)
                 if (owner := taken().get(file.name.casefold())) is not None:
                     placing.doubled.append(FileNote(shown(file), owner))
             elif not self._follows(plan.source, path, below, audience, root, flat):

@@ -14,8 +14,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import (
     Targets,
 )
@@ -27,7 +27,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.survey import Survey, Surveyed
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 _NAMED_LINKS = 5
 _NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
@@ -47,30 +47,30 @@ class Relinked:
     failed: tuple[tuple[Path, DomainError], ...] = ()
 
 
-def targets_of(survey: Survey, number: int, handle: Callable[[int], bytes] = lambda _: NOWHERE) -> Targets:
+def targets_of(scan: ImportScan, number: int, handle: Callable[[int], bytes] = lambda _: NOWHERE) -> Targets:
     """Name the target of each link of a file. `handle` names a file that is no item yet."""
 
     def named(target: int | Cid | None) -> bytes:
         if not isinstance(target, int):
             return target or NOWHERE
-        return ITSELF if target == number else survey.items.get(target) or handle(target)
+        return ITSELF if target == number else scan.items.get(target) or handle(target)
 
-    return {href: named(target) for href, target in survey.files[number].targets}
+    return {href: named(target) for href, target in scan.files[number].targets}
 
 
-def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Plan, me: AuthorId) -> bool:
+def may_lack_links(db: sqlite3.Connection, scan: ImportScan, number: int, plan: Plan, me: AuthorId) -> bool:
     """Tell whether an unchanged file lacks a link now, or may once the other files are items."""
-    links = survey.files[number].links
-    is_waiting = any(isinstance(link, int) and link not in survey.items for link in links)
-    return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(survey, number), me))
+    links = scan.files[number].links
+    is_waiting = any(isinstance(link, int) and link not in scan.items for link in links)
+    return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(scan, number), me))
 
 
 def dead_links(
-    db: sqlite3.Connection, people: PeopleView, survey: Survey, plans: Mapping[int, Plan]
+    db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, Plan]
 ) -> Iterator[FileNote]:
     """Tell of the links in notes that mean no item, or one from elsewhere that has fewer readers."""
     for number, plan in plans.items():
-        one = survey.files[number]
+        one = scan.files[number]
         dead = [href for href, target in one.targets if target is None and not _NO_FILE.match(href)]
         if wiki := [href for href in dead if href.startswith("[[") and not names_file(href)]:
             titles = Titles(db, Origin(people.me, plan.audience), friends=True)
@@ -87,28 +87,28 @@ def dead_links(
 
 
 async def relink(
-    env: Environment, publisher: Publisher, survey: Survey, late: Sequence[int]
+    env: Environment, publisher: Publisher, scan: ImportScan, late: Sequence[int]
 ) -> AsyncGenerator[Relinked, None]:
     """Write the missing links as new versions. One that cannot be written keeps no other from it, and the
     files themselves are items already."""
     seen = 0
-    for part in parts(survey, late):
-        found = await asyncio.to_thread(_drafts, env, publisher.people, survey, part)
+    for part in parts(scan, late):
+        found = await asyncio.to_thread(_drafts, env, publisher.people, scan, part)
         failed = await _write(publisher, found)
         seen += len(part)
         yield Relinked(
             seen,
             len(found) - len(failed),
-            tuple((survey.files[one].file.path, error) for one, error in failed),
+            tuple((scan.files[one].file.path, error) for one, error in failed),
         )
 
 
-def parts(survey: Survey, late: Sequence[int]) -> Iterator[Sequence[int]]:
+def parts(scan: ImportScan, late: Sequence[int]) -> Iterator[Sequence[int]]:
     """As many at once as fit into memory: their files are read whole."""
     part: list[int] = []
     size = 0
     for one in late:
-        bytes_now = survey.files[one].size
+        bytes_now = scan.files[one].size
         if part and (len(part) >= _BATCH or size + bytes_now > _BATCH_BYTES):
             yield part
             part, size = [], 0
@@ -138,38 +138,38 @@ async def _write(
 
 
 def _drafts(
-    env: Environment, people: PeopleView, survey: Survey, part: Sequence[int]
+    env: Environment, people: PeopleView, scan: ImportScan, part: Sequence[int]
 ) -> list[tuple[int, UnsignedVersion]]:
     def due(db: sqlite3.Connection) -> list[tuple[int, Plan]]:
-        found = ((one, _plan(db, env.store.files, survey.files[one], people)) for one in part)
+        found = ((one, _plan(db, env.store.files, scan.files[one], people)) for one in part)
         return [
             (one, plan)
             for one, plan in found
-            if plan is not None and lacks_links(db, plan, targets_of(survey, one), people.me)
+            if plan is not None and lacks_links(db, plan, targets_of(scan, one), people.me)
         ]
 
     # Files are read while no snapshot of the database is held.
-    captured = [(one, plan, _captured(survey, one)) for one, plan in env.store.read_now(due)]
+    parsed = [(one, plan, _unchanged_content(scan, one)) for one, plan in env.store.read_now(due)]
 
     def work(db: sqlite3.Connection) -> list[tuple[int, UnsignedVersion]]:
         return [
             (one, draft)
-            for one, plan, file in captured
+            for one, plan, file in parsed
             if file is not None
-            and (draft := with_links(db, plan, file, targets_of(survey, one), people.me)) is not None
+            and (draft := with_links(db, plan, file, targets_of(scan, one), people.me)) is not None
         ]
 
     return env.store.read_now(work)
 
 
-def _plan(db: sqlite3.Connection, files: BlockFiles, one: Surveyed, people: PeopleView) -> Plan | None:
+def _plan(db: sqlite3.Connection, files: BlockFiles, one: ScannedFile, people: PeopleView) -> Plan | None:
     source = source_at(db, one.file.path)
     return None if source is None else plan_file(db, files, one.file, one.readers, source, None, people)
 
 
-def _captured(survey: Survey, number: int) -> Captured | None:
+def _unchanged_content(scan: ImportScan, number: int) -> ParsedContent | None:
     """A file's content, if it is what it was when it was signed."""
     try:
-        return survey.captured(number)
+        return scan.parsed_content(number)
     except (DomainError, OSError):
         return None

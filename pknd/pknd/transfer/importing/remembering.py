@@ -29,7 +29,7 @@ MAX_LOOSE_READ = 5000
 """So many of these are known by their content too, notes first."""
 
 
-class Entry(NamedTuple):
+class RememberedPath(NamedTuple):
     """File or folder to remember."""
 
     path: str
@@ -42,31 +42,31 @@ class Entry(NamedTuple):
 class _Listing:
     """An ignored folder, and all within it."""
 
-    top: Entry
-    entries: list[Entry] = field(default_factory=list)
+    top: RememberedPath
+    entries: list[RememberedPath] = field(default_factory=list)
     has_notes: bool = False
 
 
-def loose_entries(left_out: Iterable[FoundFile]) -> list[Entry]:
+def loose_entries(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the single files that a walk has left out."""
     files = [file for file in left_out if file.memory is Memory.FILE]
     files.sort(key=lambda file: not (file.secret or _is_note(file.path.name)))
     entries = [
-        Entry(str(file.path), _reason(file), reads=at < MAX_LOOSE_READ)
+        RememberedPath(str(file.path), _reason(file), reads=at < MAX_LOOSE_READ)
         for at, file in enumerate(files[:MAX_LOOSE])
     ]
     crowded = {file.path.parent for file in files[MAX_LOOSE:]}
-    return entries + [Entry(str(folder), Reason.IGNORED, Extent.FOLDER) for folder in crowded]
+    return entries + [RememberedPath(str(folder), Reason.IGNORED, Extent.FOLDER) for folder in crowded]
 
 
-def folder_entries(left_out: Iterable[FoundFile]) -> list[Entry]:
+def folder_entries(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the folders that a walk has left out, with the files of the small ones."""
-    entries: list[Entry] = []
+    entries: list[RememberedPath] = []
     listings: list[_Listing] = []
     for folder in left_out:
         if folder.memory not in (Memory.FOLDER, Memory.TREE):
             continue
-        top = Entry(str(folder.path), _reason(folder), Extent.TREE)
+        top = RememberedPath(str(folder.path), _reason(folder), Extent.TREE)
         if folder.memory is Memory.FOLDER and (listing := _listed(top)) is not None:
             listings.append(listing)
         else:
@@ -81,7 +81,7 @@ def folder_entries(left_out: Iterable[FoundFile]) -> list[Entry]:
     return entries
 
 
-def new_rows(store: Store, entries: Sequence[Entry]) -> list[Kept]:
+def new_rows(store: Store, entries: Sequence[RememberedPath]) -> list[Kept]:
     """Make the rows of the entries that the memory lacks, or has in another state."""
     if not entries:
         return []
@@ -100,18 +100,22 @@ def new_rows(store: Store, entries: Sequence[Entry]) -> list[Kept]:
     return store.read_now(lambda db: [_without_shared_content(db, row) for row in rows])
 
 
-def _is_known(entry: Entry, place: bytes, known: set[object]) -> bool:
+def _is_known(entry: RememberedPath, place: bytes, known: set[object]) -> bool:
     try:
         return state_of(place, os.lstat(entry.path)) + entry.extent.encode() in known
     except OSError:
         return False
 
 
-def _published_in_trees(db: sqlite3.Connection, entries: Iterable[Entry]) -> Iterator[Entry]:
+def _published_in_trees(
+    db: sqlite3.Connection, entries: Iterable[RememberedPath]
+) -> Iterator[RememberedPath]:
     """List the published files in whole trees. Their folder's row holds back only new files."""
     for entry in entries:
         if entry.extent is Extent.TREE:
-            yield from (Entry(os.fsdecode(path), entry.reason) for path in places_below(db, Path(entry.path)))
+            yield from (
+                RememberedPath(os.fsdecode(path), entry.reason) for path in places_below(db, Path(entry.path))
+            )
 
 
 def _without_shared_content(db: sqlite3.Connection, row: Kept) -> Kept:
@@ -121,7 +125,7 @@ def _without_shared_content(db: sqlite3.Connection, row: Kept) -> Kept:
     return row._replace(content=b"") if is_shared else row
 
 
-def _listed(top: Entry) -> _Listing | None:
+def _listed(top: RememberedPath) -> _Listing | None:
     """List an ignored folder; None if it is too large."""
     listing = _Listing(top)
     waiting = [top]
@@ -141,12 +145,12 @@ def _listed(top: Entry) -> _Listing | None:
                 continue
             reason = Reason.TEMPLATE if _is_template(entry.name) else folder.reason
             if not entry.is_dir(follow_symlinks=False):
-                listing.entries.append(Entry(entry.path, reason, reads=mark != "cloud"))
+                listing.entries.append(RememberedPath(entry.path, reason, reads=mark != "cloud"))
                 listing.has_notes = listing.has_notes or _is_note(entry.name)
             elif secret_folder(entry.name) or clutter_folder(entry.name, names):
-                listing.entries.append(Entry(entry.path, reason, Extent.TREE))
+                listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))
             else:
-                waiting.append(Entry(entry.path, reason, Extent.TREE))
+                waiting.append(RememberedPath(entry.path, reason, Extent.TREE))
     return listing
 
 

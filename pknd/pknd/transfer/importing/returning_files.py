@@ -8,14 +8,14 @@ from dataclasses import replace
 from hashlib import file_digest, sha256
 from pathlib import Path
 
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.targets import named_item
-from pknd.library.publishing.premises import Premise, goes_on
+from pknd.library.publishing.preconditions import Precondition, goes_on
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.circle_items import continued_source
 from pknd.library.sources.erased_words import ENDED, ERASED
@@ -29,7 +29,7 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _ABSENT = "its page was deleted or moved, or has not arrived here"
 _NO_BASE = "the export lacks its file .pkn-export.json, which says what you changed"
-_OVERTAKEN = "the team has a newer version, and two files cannot be merged"
+_NEWER_TEAM_VERSION = "the team has a newer version, and two files cannot be merged"
 _LOCKED = "you may not edit its page"
 
 
@@ -39,7 +39,7 @@ class Return:
 
     source: Source | None = None
     obstacle: str = ""
-    checked: tuple[Premise, ...] = ()
+    checked: tuple[Precondition, ...] = ()
     """While these hold, the file has no words that were erased since its export."""
 
 
@@ -58,7 +58,7 @@ class ReturningFile:
         db: sqlite3.Connection,
         files: BlockFiles,
         file: SourceFile,
-        captured: Captured,
+        parsed: ParsedContent,
         noted: Source | None,
         people: PeopleView,
     ) -> Return | None:
@@ -69,8 +69,8 @@ class ReturningFile:
             is_own_item = self.again or (noted is not None and noted.item != item)
             return None if is_own_item else Return(obstacle=ENDED if state and state.ended else _ABSENT)
         noted = noted if noted and noted.item == item else None
-        alike = continued_source(db, state, file, captured)
-        if is_untouched(self.path, self.origin, captured) or (not self.origin and alike.digest):
+        alike = continued_source(db, state, file, parsed)
+        if is_untouched(self.path, self.origin, parsed) or (not self.origin and alike.digest):
             return Return(Source(file, state.item, state.heads[0]))
         if noted and noted.digest == file.digest:
             return Return(noted)
@@ -80,19 +80,21 @@ class ReturningFile:
         if (base := held.get((self.origin and self.origin.version) or "")) is None:
             obstacle = _NO_BASE if not self.origin else ERASED if state.cleaned else _ABSENT
             return Return(alike, "" if self.again else obstacle)
-        history = History(held.values())
+        history = VersionHistory(held.values())
         if noted and base.id in (past := history.upto([noted.record])):
             # The user's earlier imports of this file are replaced. That must not cost an edit between them.
             since = [held.get(cid_text(cid)) for cid in set(past) - set(history.upto([base.id]))]
             if since and all(one and one.author == people.me and body_of(one).source for one in since):
                 last = held[cid_text(noted.record)]
-                texts = (stored_text(db, files, base), stored_text(db, files, last), captured)
+                texts = (stored_text(db, files, base), stored_text(db, files, last), parsed)
                 base = last if _builds_on(*((one and one.text) or "" for one in texts)) else base
         text = stored_text(db, files, base)
         before = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
-        is_overtaken = captured.text is None and base.id not in state.heads and not self.again
+        has_newer_version = parsed.text is None and base.id not in state.heads and not self.again
         return Return(
-            Source(before, state.item, base.id), _OVERTAKEN * is_overtaken, (goes_on(state, base.id),)
+            Source(before, state.item, base.id),
+            _NEWER_TEAM_VERSION * has_newer_version,
+            (goes_on(state, base.id),),
         )
 
 
@@ -103,12 +105,12 @@ def _builds_on(exported: str, imported: str, text: str) -> bool:
     return changed.isdisjoint(text.splitlines()) if merged is None else merged.split() == text.split()
 
 
-def is_untouched(path: Path, origin: NotedFile | None, captured: Captured) -> bool:
+def is_untouched(path: Path, origin: NotedFile | None, parsed: ParsedContent) -> bool:
     if origin is None:
         return False
     with path.open("rb") as file:
         if file_digest(file, "sha256").hexdigest() == origin.digest:
             return True
     # Windows and git may have changed the ends of lines.
-    plain = path.read_bytes().replace(b"\r\n", b"\n") if captured.text and captured.data else None
+    plain = path.read_bytes().replace(b"\r\n", b"\n") if parsed.text and parsed.data else None
     return plain is not None and sha256(plain.removeprefix(BOM_UTF8)).hexdigest() == origin.digest

@@ -17,14 +17,14 @@ from itertools import count
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.exports.unfolding import key_of
+from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.files import digest_of_content
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, sources_below
-from pknd.transfer.importing.unfolded import Export
+from pknd.transfer.importing.converted_exports import Export
 
 _RELEASED = ""
 """The archive of keys that name none. Its other entries are unknown."""
@@ -113,9 +113,9 @@ class _Judge:
 
     def _facts(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
         with suppress(DomainError):
-            captured: Captured = capture_file(self._export.out.folder / path)
-            words = _words((captured.text or "")[:_BEGINNING_CHARS]) - _words(captured.title)
-            return captured.data and digest_of_content(captured.data), captured.title, words
+            parsed: ParsedContent = capture_file(self._export.out.folder / path)
+            words = _words((parsed.text or "")[:_BEGINNING_CHARS]) - _words(parsed.title)
+            return parsed.data and digest_of_content(parsed.data), parsed.title, words
         return None, "", frozenset()
 
     def _earlier(self, source: Source) -> tuple[str, frozenset[str]]:

@@ -11,14 +11,14 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.unreadable import is_there
 from pknd.formats.capture.omissions import OmissionKind
-from pknd.formats.capture.sites.generators import Generator, Layout, layout_at
+from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.capture.sites.generators import Generator, SiteLayout, layout_at
 from pknd.formats.capture.sites.links import PICTURES
-from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, Entry, navigation_of
+from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, MenuEntry, navigation_of
 from pknd.formats.capture.sites.scaffolding import is_scaffolding
 from pknd.formats.capture.sites.site import MARKDOWN, Site
 from pknd.formats.capture.sites.sources import EXCLUDING_FILES, joined_path, names_in, text_at
@@ -26,8 +26,8 @@ from pknd.formats.capture.sites.translation import translated
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.sources.places import ZIPPED_FOLDERS
 from pknd.transfer.importing.book_outline import read_chapters
+from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.former_addresses import FormerAddresses
-from pknd.transfer.importing.unfolded import Unfolded
 
 SCAFFOLDING = OmissionKind(
     "file for building a website",
@@ -59,24 +59,24 @@ class Sites:
     def __init__(
         self,
         named: Sequence[Path] = (),
-        unfolded: Unfolded | None = None,
+        converted: ConvertedExports | None = None,
         addresses: FormerAddresses | None = None,
         *,
         as_pages: bool = False,
         wanted: Iterable[Path] = (),
         everything: bool = False,
     ) -> None:
-        unfolded = unfolded or Unfolded()
+        converted = converted or ConvertedExports()
         self.addresses = addresses or FormerAddresses()
-        for export in unfolded.exports:
+        for export in converted.exports:
             if export.format.is_wiki:
                 self.addresses.of_export(export.format.place)  # Given ones are remembered.
         self.as_pages = as_pages
         self.held: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
-        self._unfolded = unfolded
+        self._converted = converted
         # Other exports are finished Markdown.
-        finished = {one.out.folder for one in unfolded.exports if one.place not in ZIPPED_FOLDERS}
+        finished = {one.out.folder for one in converted.exports if one.place not in ZIPPED_FOLDERS}
         self._roots = {path for path in named if path.is_dir()} - finished
         self._files = {path for path in named if not path.is_dir()}
         self._everything = everything
@@ -116,24 +116,24 @@ class Sites:
         site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
         return site is not None and site.generator is not Generator.NONE
 
-    def translated(self, path: Path, captured: Captured, *, as_released: bool = False) -> Captured:
+    def translated(self, path: Path, parsed: ParsedContent, *, as_released: bool = False) -> ParsedContent:
         site = self._site_of(path)
         if suffix_of(path.name) not in MARKDOWN:
-            return captured
+            return parsed
         site = site.as_released if site and as_released else site
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
-            return captured
+            return parsed
         if self.as_pages and not as_released and site not in self._ordered:
             head = text_at(path, _HEAD_BYTES)
-            if "{toctree}" in (captured.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
+            if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
                 self._ordered[site] = None
-        found = translated(captured, path, site, self._labels(site).get(path, ""))
+        found = translated(parsed, path, site, self._labels(site).get(path, ""))
         if self.as_pages and site.excludes(path) and path not in self._files:
             omissions, reason = (*found.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
             found = replace(found, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
-        return captured if found == captured or read_front_matter(text_at(path)).is_exported else found
+        return parsed if found == parsed or read_front_matter(text_at(path)).is_exported else found
 
     def brought_by(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
         """Yield the scaffolding that a page links to, and the pictures that it shows from hidden folders."""
@@ -172,14 +172,14 @@ class Sites:
                         yield file
                     break
 
-    def navigations(self) -> Iterator[tuple[Path, list[Entry]]]:
+    def navigations(self) -> Iterator[tuple[Path, list[MenuEntry]]]:
         """Yield each site's navigation, after the path by which the site is known."""
         for site in self._ordered:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in names_in(site.docs) or site.layout.navigation:
                 entries, place = self._navigation(site), site.docs
-                if site.root in self._unfolded.folders:
-                    place = self._unfolded.place(next((one.page for one in entries if one.page), place))
+                if site.root in self._converted.folders:
+                    place = self._converted.place(next((one.page for one in entries if one.page), place))
                 yield place, entries
 
     def _labels_of(self, site: Site) -> dict[Path | None, str]:
@@ -211,15 +211,15 @@ class Sites:
 
     def _outermost(self, root: Path) -> Site:
         """Find the site that a named folder is, or is a part of."""
-        above = () if root in self._unfolded.folders else root.parents[:_LEVELS_ABOVE]
+        above = () if root in self._converted.folders else root.parents[:_LEVELS_ABOVE]
         layouts = (layout_at(folder, names_in(folder) or _settings_in(folder)) for folder in above)
         layout = (
             layout_at(root, names_in(root, strict=root in self._roots), guesses=self.as_pages)
             or next((one for one in layouts if one and _has_pages_in(one, root)), None)
-            or Layout(Generator.NONE, root, root)
+            or SiteLayout(Generator.NONE, root, root)
         )
-        place = next((one.file for one in self._unfolded.exports if one.out.folder == root), root)
-        return Site(layout, root, self.addresses.of(root, place), self._unfolded.is_export)
+        place = next((one.file for one in self._converted.exports if one.out.folder == root), root)
+        return Site(layout, root, self.addresses.of(root, place), self._converted.is_export)
 
     def _inner(self, folder: Path, outer: Site) -> Site:
         names = names_in(folder, strict=True)
@@ -232,7 +232,7 @@ class Sites:
         if layout is None or layout.docs == outer.docs:
             return outer
         is_part = outer.generator is not Generator.NONE and layout.generator in _WIKIS
-        return outer if is_part else Site(layout, outer.root, outer.addresses, self._unfolded.is_export)
+        return outer if is_part else Site(layout, outer.root, outer.addresses, self._converted.is_export)
 
 
 def _settings_in(folder: Path) -> set[str]:
@@ -240,5 +240,5 @@ def _settings_in(folder: Path) -> set[str]:
     return {name for name in EXCLUDING_FILES if is_there(folder / name)}
 
 
-def _has_pages_in(layout: Layout, folder: Path) -> bool:
+def _has_pages_in(layout: SiteLayout, folder: Path) -> bool:
     return folder.is_relative_to(layout.docs) and folder.is_relative_to(layout.top)

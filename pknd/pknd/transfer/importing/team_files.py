@@ -10,18 +10,18 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.exports.team_index import EXPORTED_AUDIENCE, INDEX_NAME, TeamFile
-from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.fields.audience import PRIVATE, readers_of
 from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.export_notes import NotedFile, with_fields
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.hashtags import possible_hashtags
 from pknd.social.trust.view import PeopleView
+from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.returning_files import ReturningFile, is_untouched
-from pknd.transfer.importing.unfolded import Unfolded
 
 _FOR_NO_TEAM = OmissionKind(
     "file of a team's export", "files of a team's export", "kept private", "import its own folder, for a team"
@@ -45,9 +45,9 @@ class TeamFiles:
         self._folders: dict[Path, Path] = {}
         self._private: set[Path] = set()
 
-    def admit(self, unfolded: Unfolded, request: ImportRequest, people: PeopleView) -> None:
+    def admit(self, converted: ConvertedExports, request: ImportRequest, people: PeopleView) -> None:
         """Take the exports of a request. Raises DomainError if a section would go to a team without a yes."""
-        for export in unfolded.exports:
+        for export in converted.exports:
             out = export.out
             if (index := out.team) is None:
                 continue
@@ -62,7 +62,7 @@ class TeamFiles:
                         f'"{index.name}" was a restricted section, and would go to all of {team.name}',
                         Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
                     )
-                unfolded.omissions.add(_OPENED, index.name)
+                converted.omissions.add(_OPENED, index.name)
             self._origins |= {out.folder / name: one for name, one in out.origins.items()}
             for name, file in index.files.items():
                 if team and team.id == index.team:
@@ -79,32 +79,32 @@ class TeamFiles:
         """Return the folder in which a file would lie if the disk mirrored the tree."""
         return self._folders.get(path) or path.parent
 
-    def capture(self, path: Path) -> Captured:
+    def capture(self, path: Path) -> ParsedContent:
         """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
-        captured, fields = capture_file(path, heeds_folders=False), self.listed[path].fields
-        if captured.circle == EXPORTED_AUDIENCE:
-            warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
-            tags = set(captured.tags)
-            if not is_untouched(path, self._origins.get(path), captured):
-                tags.update(possible_hashtags(captured.text or ""))
+        parsed, fields = capture_file(path, heeds_folders=False), self.listed[path].fields
+        if parsed.circle == EXPORTED_AUDIENCE:
+            warnings = tuple(one for one in parsed.warnings if not one.startswith(parsed.audience_reason))
+            tags = set(parsed.tags)
+            if not is_untouched(path, self._origins.get(path), parsed):
+                tags.update(possible_hashtags(parsed.text or ""))
                 if self.listed[path].comments and _has_words_below(path.read_text("utf-8", "replace")):
                     warnings += ("the text below its comments is left out; move it above them",)
             added = readers_of((), tags - set(fields.tags))
-            captured = replace(
-                captured,
+            parsed = replace(
+                parsed,
                 audience=added.audience,
                 audience_reason=added.reason,
                 circle=None,
                 warnings=warnings,
             )
-        elif captured.media_type != "text/markdown" or not captured.stated_title:
-            captured = with_fields(captured, fields)
+        elif parsed.media_type != "text/markdown" or not parsed.stated_title:
+            parsed = with_fields(parsed, fields)
         if path in self._private:
             reason, omissions = "it is from a team's export", ((_FOR_NO_TEAM, ""),)
-            captured = replace(
-                captured, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
+            parsed = replace(
+                parsed, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
             )
-        return replace(captured, is_copied=captured.path is not None)
+        return replace(parsed, is_copied=parsed.path is not None)
 
 
 def _has_words_below(text: str) -> bool:

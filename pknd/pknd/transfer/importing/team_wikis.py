@@ -21,12 +21,12 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import Placement
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, repetition
 from pknd.base.errors import DomainError
+from pknd.formats.capture.exports.conversion import key_of
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
-from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import Filing
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.premises import goes_on
+from pknd.library.publishing.preconditions import goes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.remarks.quotes import in_record
@@ -37,20 +37,20 @@ from pknd.storage.store.records.remarks import name_of, remarks_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import IMPORTED_COMMENT
 from pknd.storage.store.sources.source_files import source_at
+from pknd.transfer.importing.converted_exports import ConvertedExports, Export
 from pknd.transfer.importing.ordering import apply_filing
-from pknd.transfer.importing.unfolded import Export, Unfolded
 
 _Pages = list[tuple[TeamFile, ItemState]]
 _ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 async def restore_wikis(
-    env: Environment, publisher: Publisher, unfolded: Unfolded, batch: bytes | None
+    env: Environment, publisher: Publisher, converted: ConvertedExports, batch: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    for export in unfolded.exports:
+    for export in converted.exports:
         if (index := export.out.team) is None:
             continue
-        pages = await env.store.read(partial(_stored, unfolded=unfolded, export=export, index=index))
+        pages = await env.store.read(partial(_stored, converted=converted, export=export, index=index))
         filing = await env.store.read(partial(_plan_tree, index=index, pages=pages))
         async with aclosing(apply_filing(env.store, publisher, filing, batch)) as steps:
             async for step in steps:
@@ -63,11 +63,11 @@ async def restore_wikis(
             yield Progress(done, len(discussed), "comments")
 
 
-def _stored(db: sqlite3.Connection, unfolded: Unfolded, export: Export, index: TeamIndex) -> _Pages:
+def _stored(db: sqlite3.Connection, converted: ConvertedExports, export: Export, index: TeamIndex) -> _Pages:
     found = (
         (file, state_of(db, source.item))
         for name, file in index.files.items()
-        if (source := source_at(db, unfolded.place(export.out.folder / name)))
+        if (source := source_at(db, converted.place(export.out.folder / name)))
     )
     # The exported page itself has had all this. Anything that it lacks now was taken away.
     new = ((file, state) for file, state in found if cid_text(state.item) != file.item)
@@ -105,7 +105,7 @@ async def _write_comments(
     # A colleague may have imported the same export.
     written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
     texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
-    draft = partial(UnsignedRecord, "comment", state.audience, state.item, premises=[goes_on(state)])
+    draft = partial(UnsignedRecord, "comment", state.audience, state.item, preconditions=[goes_on(state)])
     problems, resolved = [], []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
@@ -114,7 +114,9 @@ async def _write_comments(
             if comment.id in written or body.text in texts:
                 written[comment.id] = written.get(comment.id) or texts[body.text]
             elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
-                [(record, _)] = await publisher.commit([draft(body=body, along=partial(key.put, value=True))])
+                [(record, _)] = await publisher.commit(
+                    [draft(body=body, in_transaction=partial(key.put, value=True))]
+                )
                 written[comment.id] = record.id
                 resolved += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.

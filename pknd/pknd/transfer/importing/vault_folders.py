@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
+from pknd.formats.capture.parsed_content import ParsedContent
 
 _MARK = ".obsidian"
 _NOTE = "text/markdown"
@@ -21,19 +21,19 @@ class VaultFolders:
     def __init__(self) -> None:
         self._tags: dict[str, str | None] = {}
 
-    def filed(self, path: Path, captured: Captured) -> Captured:
+    def filed(self, path: Path, parsed: ParsedContent) -> ParsedContent:
         """Add the tag of its folder to a new note; blocking. Notes that were imported before have none, and
         stay unchanged."""
-        if captured.media_type != _NOTE:
-            return captured
+        if parsed.media_type != _NOTE:
+            return parsed
         folder = str(path).removesuffix(path.name)
         if folder not in self._tags:
             self._tags[folder] = _tag_of(path.parent)
         tag = self._tags[folder]
         # A note that is shared has no tag that would keep it private.
         if tag is None or readers_of((), (tag,)).audience is not None:
-            return captured
-        return with_tag(captured, tag)
+            return parsed
+        return with_tag(parsed, tag)
 
 
 def _tag_of(folder: Path) -> str | None:
@@ -52,8 +52,8 @@ def nested_tag(folders: Sequence[str]) -> str | None:
     return None
 
 
-def with_tag(captured: Captured, tag: str) -> Captured:
+def with_tag(parsed: ParsedContent, tag: str) -> ParsedContent:
     """Add a tag unless the text has it."""
-    if tag.casefold() in map(str.casefold, captured.tags):
-        return captured
-    return replace(captured, tags=(*captured.tags, tag))
+    if tag.casefold() in map(str.casefold, parsed.tags):
+        return parsed
+    return replace(parsed, tags=(*parsed.tags, tag))

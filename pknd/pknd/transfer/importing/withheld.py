@@ -12,17 +12,17 @@ from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.transfer.importing.survey import MAY_BE_RENAMED, Survey, Surveyed
+from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
 
 
-def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list[FileNote]:
+def withheld_files(scan: ImportScan, people: PeopleView, *, refuses: bool) -> list[FileNote]:
     """Name the files that get more readers only after a yes, and archives that were shared without one.
 
     Raises:
         DomainError: with `refuses`, if their changes would go to people whom the request leaves out.
     """
     notes = []
-    for one in survey.files.values():
+    for one in scan.files.values():
         if one.before is None or one.is_kept_back:
             continue
         if one.is_shared_archive:
@@ -33,30 +33,30 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
         if now == wanted:
             continue
         path = shown(one.file.path)
-        if refuses and wanted == survey.asked and widens(wanted, now, people):
+        if refuses and wanted == scan.asked and widens(wanted, now, people):
             check_widening(people, path, now, wanted, confirmed=False)
         has, lacks = readers_in_words(people, now), readers_in_words(people, wanted)
         text = f"it is for {has}, and has not gone to {lacks}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
-        step = _sharing(one, wanted, people) if survey.widen is None else NextStep(Step.CONFIRM_READERS)
+        step = _sharing(one, wanted, people) if scan.widen is None else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
     return notes
 
 
-def uncovered_pictures(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
+def uncovered_pictures(scan: ImportScan, new: dict[int, Plan]) -> list[FileNote]:
     """Warn of pages that would show others what a shape has covered.
 
     A follower can ask nobody. So a page with new pictures is taken out of `new`, and waits.
     """
-    conversions, notes = survey.unfolded.conversions, []
+    conversions, notes = scan.converted.conversions, []
     for number, plan in list(new.items()) if conversions.covers else ():
         if plan.audience == PRIVATE or not (warning := conversions.covers.get(plan.file.path)):
             continue
-        links = (link for link in survey.files[number].links if isinstance(link, int) and link in new)
-        attached = [link for link in links if survey.path(link) in conversions.attached]
-        if survey.keeps and any(new[link].source is None for link in attached):
+        links = (link for link in scan.files[number].links if isinstance(link, int) and link in new)
+        attached = [link for link in links if scan.path(link) in conversions.attached]
+        if scan.keeps and any(new[link].source is None for link in attached):
             problem = f"{warning}; to share it as it is, import its folder as pages"
-            survey.failed.append(FailedFile(shown(plan.file.path), problem))
+            scan.failed.append(FailedFile(shown(plan.file.path), problem))
             for waiting in (number, *attached):
                 del new[waiting]
         else:
@@ -64,12 +64,12 @@ def uncovered_pictures(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
     return notes
 
 
-def kept_narrow(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
+def kept_narrow(scan: ImportScan, plans: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
     """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
-    usual = survey.asked or survey.default
+    usual = scan.asked or scan.default
     for number, plan in plans.items():
         # The end of `draft: true` changes no text.
-        is_finished = survey.keeps and plan.audience == PRIVATE and not survey.files[number].is_shown
+        is_finished = scan.keeps and plan.audience == PRIVATE and not scan.files[number].is_shown
         if plan.is_same and not is_finished:
             continue
         if NoticeCode.READERS_OF_SOURCES.marks(plan.why) or plan.why == MAY_BE_RENAMED:
@@ -77,21 +77,21 @@ def kept_narrow(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -
                 shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
             )
         elif (
-            survey.files[number].readers.keeps
+            scan.files[number].readers.keeps
             and NoticeCode.READERS_AS_BEFORE.marks(plan.why)
-            and survey.files[number].readers.stated is None
+            and scan.files[number].readers.stated is None
             and widens(plan.audience, usual, people)
         ):
             path, label = shown(plan.file.path), audience_label(people, plan.audience)
             yield FileNote(
                 path,
                 Notice(
-                    f"its audience is still {label}, as before", _sharing(survey.files[number], usual, people)
+                    f"its audience is still {label}, as before", _sharing(scan.files[number], usual, people)
                 ),
             )
 
 
-def _sharing(one: Surveyed, audience: str, people: PeopleView) -> NextStep:
+def _sharing(one: ScannedFile, audience: str, people: PeopleView) -> NextStep:
     """Name the step that gives a file more readers. An import of a note alone leaves its pictures behind."""
     label = audience_label(people, audience)
     if one.links and one.source is not None and one.readers.audience(one.before)[0] == one.before:

@@ -37,7 +37,7 @@ def _form(value: Value | None) -> m.Form:
 
 def _data(form: m.Form, value: Value | None) -> bytes:
     """Whole units of the form."""
-    data = checked_bytes(value, "data", 0, m.MOST_DATA_BYTES)
+    data = checked_bytes(value, "data", 0, m.MAX_DATA_BYTES)
     if len(data) % _UNIT_BYTES[form]:
         raise BadField(f"data: {len(data)} bytes are no multiple of {_UNIT_BYTES[form]}")
     return data
@@ -72,7 +72,7 @@ def _group(value: Value) -> m.Group:
     return m.Group(
         scope(parts[0]),
         _hash(parts[1]),
-        tuple(map(_period, checked_list(parts[2], "periods", 1, m.MOST_PERIODS))),
+        tuple(map(_period, checked_list(parts[2], "periods", 1, m.MAX_PERIODS))),
         checked_integer(parts[3], "total", 0, COUNT),
         form,
         _data(form, parts[5]),
@@ -173,8 +173,8 @@ COMPARISON: Table = (
             Stage.OPEN,
             lambda f: m.Groups(
                 _number(f),
-                f.bytes("rows", 0, m.MOST_DATA_BYTES),
-                tuple(map(_group, listed(f, "groups", m.MOST_PARTS))),
+                f.bytes("rows", 0, m.MAX_DATA_BYTES),
+                tuple(map(_group, listed(f, "groups", m.MAX_PARTS))),
                 flag(f, "more"),
             ),
             lambda x: _without_empty(
@@ -196,7 +196,7 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.MoreIds(
-                _number(f), tuple(map(_ask, listed(f, "asks", m.MOST_PARTS))), flag(f, "more")
+                _number(f), tuple(map(_ask, listed(f, "asks", m.MAX_PARTS))), flag(f, "more")
             ),
             lambda x: _without_empty(
                 {
@@ -214,7 +214,7 @@ COMPARISON: Table = (
             LARGEST_MESSAGE,
             Stage.OPEN,
             lambda f: m.Parts(
-                _number(f), tuple(map(_part, listed(f, "parts", m.MOST_PARTS))), flag(f, "more")
+                _number(f), tuple(map(_part, listed(f, "parts", m.MAX_PARTS))), flag(f, "more")
             ),
             lambda x: _without_empty({"n": x.number, "parts": _write_parts(x.parts), "more": x.more}),
         ),
@@ -227,8 +227,8 @@ COMPARISON: Table = (
             Stage.OPEN,
             lambda f: m.Lacks(
                 _number(f),
-                tuple(map(_part, listed(f, "groups", m.MOST_PARTS))),
-                tuple(map(_row_ids, listed(f, "rows", m.MOST_PARTS))),
+                tuple(map(_part, listed(f, "groups", m.MAX_PARTS))),
+                tuple(map(_row_ids, listed(f, "rows", m.MAX_PARTS))),
                 flag(f, "more"),
             ),
             lambda x: _without_empty(

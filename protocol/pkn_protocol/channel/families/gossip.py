@@ -11,8 +11,8 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
 _HEAD_BYTES = 2 + HASH_BYTES
-_MOST_IN_A_PART = 255
-_MOST_PARTS = m.MOST_ANNOUNCED_AUTHORS + m.MOST_ANNOUNCED // _MOST_IN_A_PART
+_MAX_IDS_PER_PART = 255
+_MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
 """Enough for every announcement, however its ids are spread over its lists."""
 
 
@@ -34,25 +34,25 @@ def _announced(data: bytes) -> Iterator[m.Announced]:
 
 
 def _read_announce(fields: Fields) -> m.Announce:
-    most = _MOST_PARTS * _HEAD_BYTES + m.MOST_ANNOUNCED * SHORT_BYTES
+    most = _MAX_PARTS * _HEAD_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
     lists: list[m.Announced] = []
     for number, part in enumerate(_announced(fields.bytes("d", 0, most)), 1):
-        if number > _MOST_PARTS:
-            raise BadField(f"d: more than {_MOST_PARTS} parts")
+        if number > _MAX_PARTS:
+            raise BadField(f"d: more than {_MAX_PARTS} parts")
         if lists and (lists[-1].author, lists[-1].hops) == (part.author, part.hops):
             lists[-1] = m.Announced(part.author, lists[-1].shorts + part.shorts, part.hops)
         else:
             lists.append(part)
-    if len(lists) > m.MOST_ANNOUNCED_AUTHORS or sum(len(p.shorts) for p in lists) > m.MOST_ANNOUNCED:
-        raise BadField(f"more than {m.MOST_ANNOUNCED} records are announced")
+    if len(lists) > m.MAX_ANNOUNCED_AUTHORS or sum(len(p.shorts) for p in lists) > m.MAX_ANNOUNCED_IDS:
+        raise BadField(f"more than {m.MAX_ANNOUNCED_IDS} records are announced")
     return m.Announce(tuple(lists))
 
 
 def _write_announce(announce: m.Announce) -> dict[str, Value]:
     data = bytearray()
     for part in announce.lists:
-        for at in range(0, len(part.shorts), _MOST_IN_A_PART):
-            shorts = part.shorts[at : at + _MOST_IN_A_PART]
+        for at in range(0, len(part.shorts), _MAX_IDS_PER_PART):
+            shorts = part.shorts[at : at + _MAX_IDS_PER_PART]
             data += bytes((len(shorts), part.hops)) + part.author + b"".join(shorts)
     return {"d": bytes(data)}
 
@@ -65,7 +65,7 @@ def _tree(data: bytes, least: m.Tree) -> m.Tree:
 
 def _read_graft(fields: Fields) -> m.Graft:
     head = 1 + HASH_BYTES
-    data = fields.bytes("d", head, head + m.MOST_FETCHED * SHORT_BYTES)
+    data = fields.bytes("d", head, head + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
     return m.Graft(data[1:head], _shorts(data[head:]), _tree(data, m.Tree.NOBODY))
 
 

@@ -9,7 +9,7 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.limits import AUDIENCE_BYTES, NAME_BYTES
 
-_MOST_DATA_BYTES = 200 * KIB
+_MAX_DATA_BYTES = 200 * KIB
 
 
 def _state(f: Fields) -> m.JoinState:
@@ -32,7 +32,7 @@ INVITATIONS: Table = (
             lambda f: m.Join(
                 f.bytes("proof", PROOF_BYTES),
                 f.optional_text("name", NAME_BYTES) or "",
-                f.optional_bytes("data", 1, _MOST_DATA_BYTES) or b"",
+                f.optional_bytes("data", 1, _MAX_DATA_BYTES) or b"",
             ),
             lambda x: {"proof": x.proof, **_further(x)},
         ),
@@ -56,7 +56,7 @@ INVITATIONS: Table = (
             lambda f: m.Joined(
                 _state(f),
                 f.optional_text("name", NAME_BYTES) or "",
-                f.optional_bytes("data", 1, _MOST_DATA_BYTES) or b"",
+                f.optional_bytes("data", 1, _MAX_DATA_BYTES) or b"",
             ),
             lambda x: {"state": int(x.state), **_further(x)},
         ),

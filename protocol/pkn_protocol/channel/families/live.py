@@ -45,16 +45,16 @@ def _batch(value: Value) -> b.Batch:
     tab, seq, author, steps = checked_list(value, "batches", 4, 4)
     return b.Batch(
         checked_bytes(tab, "tab", b.TAB_BYTES, b.TAB_BYTES),
-        checked_integer(seq, "seq", 1, b.MOST_SEQ),
+        checked_integer(seq, "seq", 1, b.MAX_SEQ),
         AuthorId(checked_bytes(author, "author", KEY_BYTES, KEY_BYTES)),
-        checked_text(steps, "steps", b.MOST_STEP_BYTES, 0),
+        checked_text(steps, "steps", b.MAX_STEP_BYTES, 0),
     )
 
 
 def _batches(f: Fields) -> tuple[b.Batch, ...]:
-    found = tuple(map(_batch, checked_list(f.take("batches"), "batches", 1, b.MOST_RUN)))
-    if sum(one.size for one in found) > b.MOST_RUN_BYTES:
-        raise BadField(f"batches: {b.MOST_RUN_BYTES} bytes of steps are allowed")
+    found = tuple(map(_batch, checked_list(f.take("batches"), "batches", 1, b.MAX_RUN_BATCHES)))
+    if sum(one.size for one in found) > b.MAX_RUN_BYTES:
+        raise BadField(f"batches: {b.MAX_RUN_BYTES} bytes of steps are allowed")
     return found
 
 
@@ -72,7 +72,7 @@ def _write_writer(x: m.Writing | m.Cursor) -> dict[str, Value]:
 
 
 def _attend(f: Fields) -> m.Attend:
-    path = tuple(map(DeviceId, _sized(f, "path", KEY_BYTES, b.MOST_HOPS)))
+    path = tuple(map(DeviceId, _sized(f, "path", KEY_BYTES, b.MAX_HOPS)))
     return m.Attend(f.record("item"), _time(f, "since"), path, flag(f, "first"))
 
 
@@ -82,7 +82,9 @@ def _write_attend(x: m.Attend) -> dict[str, Value]:
 
 def _held(f: Fields) -> m.Held:
     key = f.optional_bytes("key", b.NAME_BYTES, b.NAME_BYTES) or b""
-    return m.Held(f.record("item"), _time(f, "time"), key, _sized(f, "names", b.NAME_BYTES, b.MOST_HELD))
+    return m.Held(
+        f.record("item"), _time(f, "time"), key, _sized(f, "names", b.NAME_BYTES, b.MAX_SUMMARY_NAMES)
+    )
 
 
 def _write_held(x: m.Held) -> dict[str, Value]:
@@ -97,7 +99,7 @@ def _begin(f: Fields) -> m.Begin:
         _time(f, "time"),
         f.text("title", limits.TITLE_BYTES),
         texts(listed(f, "tags", limits.TAGS), "tags", limits.TAGS, limits.TAG_BYTES),
-        f.text("text", b.MOST_TEXT_BYTES, least=0),
+        f.text("text", b.MAX_TEXT_BYTES, least=0),
     )
     return m.Begin(f.record("item"), start)
 
@@ -123,7 +125,7 @@ def _write_steps(x: m.Steps | m.Submit) -> dict[str, Value]:
 
 
 def _submit(f: Fields) -> m.Submit:
-    run, hops = _steps(f), f.integer("hops", 0, b.MOST_HOPS)
+    run, hops = _steps(f), f.integer("hops", 0, b.MAX_HOPS)
     return m.Submit(run.item, f.bytes("tab", b.TAB_BYTES), run.parent, run.batches, hops)
 
 
@@ -132,7 +134,7 @@ def _write_submit(x: m.Submit) -> dict[str, Value]:
 
 
 def _cursor(f: Fields) -> m.Cursor:
-    place = f.text("place", b.MOST_CURSOR_BYTES, least=0)
+    place = f.text("place", b.MAX_CURSOR_BYTES, least=0)
     return m.Cursor(f.record("item"), f.bytes("tab", b.TAB_BYTES), _writer(f), _time(f, "count"), place)
 
 
@@ -142,11 +144,11 @@ def _write_cursor(x: m.Cursor) -> dict[str, Value]:
 
 def _last_batch(value: Value) -> tuple[bytes, int]:
     tab, seq = checked_list(value, "tabs", 2, 2)
-    return checked_bytes(tab, "tab", b.TAB_BYTES, b.TAB_BYTES), checked_integer(seq, "seq", 1, b.MOST_SEQ)
+    return checked_bytes(tab, "tab", b.TAB_BYTES, b.TAB_BYTES), checked_integer(seq, "seq", 1, b.MAX_SEQ)
 
 
 def _discarded(f: Fields) -> m.Discarded:
-    tabs = checked_list(f.take("tabs"), "tabs", 1, b.MOST_DISCARDED)
+    tabs = checked_list(f.take("tabs"), "tabs", 1, b.MAX_DISCARDED_TABS)
     return m.Discarded(f.record("item"), tuple(map(_last_batch, tabs)))
 
 

@@ -39,7 +39,7 @@ def _write_endpoint(endpoint: m.Endpoint) -> bytes:
 
 
 def _listeners(f: Fields) -> tuple[m.Endpoint, ...]:
-    parts = (checked_bytes(part, "listeners", 6, 18) for part in listed(f, "listeners", m.MOST_LISTENERS))
+    parts = (checked_bytes(part, "listeners", 6, 18) for part in listed(f, "listeners", m.MAX_LISTENERS))
     return tuple(map(_endpoint, parts))
 
 
@@ -72,9 +72,9 @@ def _caller(f: Fields) -> m.Contact | None:
 
 def _seek(f: Fields) -> m.Seek:
     return m.Seek(
-        _sized(f, "people", HASH_BYTES, m.MOST_SOUGHT),
-        _sized(f, "guests", HASH_BYTES, m.MOST_GUESTS),
-        _sized(f, "handles", HANDLE_BYTES, m.MOST_GUESTS),
+        _sized(f, "people", HASH_BYTES, m.MAX_LOOKUP_HASHES),
+        _sized(f, "guests", HASH_BYTES, m.MAX_GUESTS),
+        _sized(f, "handles", HANDLE_BYTES, m.MAX_GUESTS),
         flag(f, "listed"),
     )
 
@@ -91,12 +91,12 @@ def _colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
 def _present(f: Fields) -> m.Present:
     seen, host = f.take("seen"), f.optional_text("host", _HOST_BYTES)
     return m.Present(
-        tuple(map(_contact, _sized(f, "contacts", 2 * KEY_BYTES, m.MOST_PRESENT))),
+        tuple(map(_contact, _sized(f, "contacts", 2 * KEY_BYTES, m.MAX_PRESENT_CONTACTS))),
         None if seen is None else _host(seen),
         _listeners(f),
         flag(f, "trusts"),
         flag(f, "helper"),
-        tuple(map(_colleague, listed(f, "colleagues", m.MOST_COLLEAGUES))),
+        tuple(map(_colleague, listed(f, "colleagues", m.MAX_COLLEAGUES))),
         None if host is None else (host, f.integer("port", 1, 65_535)),
     )
 
@@ -123,7 +123,7 @@ def _write_introduce(x: m.Introduce) -> dict[str, Value]:
 
 
 def _meet(f: Fields) -> m.Meet:
-    return m.Meet(_offer(f), _caller(f), f.optional_integer("wait", 0, m.MOST_WAIT_MS) or 0)
+    return m.Meet(_offer(f), _caller(f), f.optional_integer("wait", 0, m.MAX_WAIT_MS) or 0)
 
 
 def _write_meet(x: m.Meet) -> dict[str, Value]:

@@ -21,13 +21,13 @@ from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
 
 def _small_blocks(fields: Fields) -> m.Blocks:
-    parts = listed(fields, "blocks", m.MOST_HAVE)
+    parts = listed(fields, "blocks", m.MAX_IDS_PER_REQUEST)
     return m.Blocks(tuple(checked_bytes(part, "blocks", 0, m.SMALL_BLOCK_BYTES) for part in parts))
 
 
 def _short_ids(value: Value) -> m.ShortIds:
     author, joined = checked_list(value, "shorts", 2, 2)
-    data = checked_bytes(joined, "shorts", SHORT_BYTES, m.MOST_FETCHED * SHORT_BYTES)
+    data = checked_bytes(joined, "shorts", SHORT_BYTES, m.MAX_FETCHED_RECORDS * SHORT_BYTES)
     if len(data) % SHORT_BYTES:
         raise BadField(f"shorts: {len(data)} bytes are no multiple of {SHORT_BYTES}")
     return m.ShortIds(
@@ -37,7 +37,7 @@ def _short_ids(value: Value) -> m.ShortIds:
 
 
 def _through(fields: Fields) -> m.Through | None:
-    steps = fields.optional_integer("through", 1, m.MOST_STEPS)
+    steps = fields.optional_integer("through", 1, m.MAX_THROUGH_STEPS)
     if steps is None:
         return None
     return m.Through(fields.record("item"), steps, flag(fields, "content"), flag(fields, "whole"))
@@ -45,15 +45,15 @@ def _through(fields: Fields) -> m.Through | None:
 
 def _fetch(fields: Fields) -> m.Fetch:
     fetch = m.Fetch(
-        links(fields, "ids", m.MOST_FETCHED),
+        links(fields, "ids", m.MAX_FETCHED_RECORDS),
         flag(fields, "devices"),
-        tuple(map(_short_ids, listed(fields, "shorts", m.MOST_FETCHED))),
+        tuple(map(_short_ids, listed(fields, "shorts", m.MAX_FETCHED_RECORDS))),
         _through(fields),
     )
     if fetch.through and (len(fetch.ids) != 1 or fetch.shorts):
         raise BadField("through: exactly one id is asked for")
-    if len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts) > m.MOST_FETCHED:
-        raise BadField(f"more than {m.MOST_FETCHED} records are asked for")
+    if len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts) > m.MAX_FETCHED_RECORDS:
+        raise BadField(f"more than {m.MAX_FETCHED_RECORDS} records are asked for")
     return fetch
 
 
@@ -70,7 +70,7 @@ def _write_fetch(fetch: m.Fetch) -> dict[str, Value]:
 def _records(fields: Fields) -> m.Records:
     return m.Records(
         blocks(fields),
-        links(fields, "missing", m.MOST_FETCHED),
+        links(fields, "missing", m.MAX_FETCHED_RECORDS),
         flag(fields, "more"),
         fields.optional_integer("age", 0, 2**48) or 0,
         fields.optional_text("lacks", 32) or "",
@@ -104,7 +104,7 @@ RECORDS: Table = (
             256 * KIB,
             Stage.OPEN,
             lambda f: m.Push(
-                f.bytes("a", HASH_BYTES), blocks(f, "b"), f.optional_integer("h", 0, m.MOST_HOPS) or 0
+                f.bytes("a", HASH_BYTES), blocks(f, "b"), f.optional_integer("h", 0, m.MAX_HOPS) or 0
             ),
             lambda x: {"a": x.author, "b": list(x.blocks)} | ({"h": x.hops} if x.hops else {}),
         ),
@@ -135,7 +135,9 @@ RECORDS: Table = (
             m.Refused,
             32 * KIB,
             Stage.OPEN,
-            lambda f: m.Refused(links(f, "ids", m.MOST_FETCHED), f.text("reason", m.REASON_BYTES, least=0)),
+            lambda f: m.Refused(
+                links(f, "ids", m.MAX_FETCHED_RECORDS), f.text("reason", m.REASON_BYTES, least=0)
+            ),
             lambda x: {"ids": list(map(CidLink, x.ids)), "reason": x.reason},
         ),
     ),
@@ -145,7 +147,7 @@ RECORDS: Table = (
             m.Have,
             32 * KIB,
             Stage.OPEN,
-            lambda f: m.Have(any_links(f, "cids", m.MOST_HAVE)),
+            lambda f: m.Have(any_links(f, "cids", m.MAX_IDS_PER_REQUEST)),
             lambda x: {"cids": list(map(CidLink, x.cids))},
         ),
     ),
@@ -155,7 +157,7 @@ RECORDS: Table = (
             m.Arrived,
             32 * KIB,
             Stage.OPEN,
-            lambda f: m.Arrived(links(f, "ids", m.MOST_HAVE)),
+            lambda f: m.Arrived(links(f, "ids", m.MAX_IDS_PER_REQUEST)),
             lambda x: {"ids": list(map(CidLink, x.ids))},
         ),
     ),
@@ -165,7 +167,7 @@ RECORDS: Table = (
             m.Holds,
             KIB,
             Stage.OPEN,
-            lambda f: m.Holds(f.bytes("held", 0, m.MOST_HAVE)),
+            lambda f: m.Holds(f.bytes("held", 0, m.MAX_IDS_PER_REQUEST)),
             lambda x: {"held": x.held},
         ),
     ),
@@ -175,7 +177,7 @@ RECORDS: Table = (
             m.Get,
             32 * KIB,
             Stage.OPEN,
-            lambda f: m.Get(any_links(f, "cids", m.MOST_HAVE)),
+            lambda f: m.Get(any_links(f, "cids", m.MAX_IDS_PER_REQUEST)),
             lambda x: {"cids": list(map(CidLink, x.cids))},
         ),
     ),

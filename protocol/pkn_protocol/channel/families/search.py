@@ -53,7 +53,7 @@ def _write_terms(terms: tuple[m.QueryTerm, ...]) -> Value:
 
 
 def _phrases(f: Fields, name: str) -> tuple[tuple[str, ...], ...]:
-    return tuple(texts(part, name, m.MOST_TERMS, _WORD_BYTES) for part in listed(f, name, m.MOST_TERMS))
+    return tuple(texts(part, name, m.MAX_TERMS, _WORD_BYTES) for part in listed(f, name, m.MAX_TERMS))
 
 
 def _period(f: Fields, name: str) -> str | None:
@@ -68,13 +68,13 @@ def _read_ask(f: Fields) -> m.Ask:
     return m.Ask(
         query_id=f.bytes("id", _QUERY_ID_BYTES),
         text=f.text("text", _TEXT_BYTES, least=0),
-        terms=tuple(map(_term, listed(f, "terms", m.MOST_TERMS * 8))),
+        terms=tuple(map(_term, listed(f, "terms", m.MAX_TERMS * 8))),
         phrases=_phrases(f, "phrases"),
         excluded_phrases=_phrases(f, "excluded_phrases"),
-        excluded=tuple(map(_term, listed(f, "excluded", m.MOST_TERMS * 8))),
+        excluded=tuple(map(_term, listed(f, "excluded", m.MAX_TERMS * 8))),
         documents=f.integer("documents", 0, COUNT),
         mean_length=f.integer("mean_length", 0, COUNT),
-        limit=f.integer("limit", 1, m.MOST_HITS),
+        limit=f.integer("limit", 1, m.MAX_HITS),
         nodes=f.integer("nodes", 0, 1024),
         most_bytes=f.integer("bytes", 0, 2**24),
         hops=f.integer("hops", 0, 16),
@@ -88,7 +88,8 @@ def _read_ask(f: Fields) -> m.Ask:
         dated_until=_period(f, "until"),
         public=flag(f, "public"),
         seen=tuple(
-            checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES) for part in listed(f, "seen", m.MOST_SEEN)
+            checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES)
+            for part in listed(f, "seen", m.MAX_SEEN_DEVICES)
         ),
     )
 
@@ -145,8 +146,8 @@ def _correction(value: Value) -> tuple[str, str]:
 
 def _read_hits(f: Fields) -> tuple[m.AnswerHit, ...]:
     """Released peers refuse a hit with a sixth element, so the details are a list of their own."""
-    hits = [*map(_hit, listed(f, "hits", m.MOST_HITS))]
-    for entry in map(Fields, listed(f, "details", m.MOST_HITS)):
+    hits = [*map(_hit, listed(f, "hits", m.MAX_HITS))]
+    for entry in map(Fields, listed(f, "details", m.MAX_HITS)):
         at = entry.integer("hit", 0, len(hits) - 1)
         detail = m.HitDetail(
             entry.integer("relevance", 0, COUNT),

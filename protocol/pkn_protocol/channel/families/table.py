@@ -66,7 +66,7 @@ def any_links(fields: Fields, name: str, most: int) -> tuple[Cid, ...]:
 
 
 def blocks(fields: Fields, name: str = "blocks") -> tuple[bytes, ...]:
-    parts = listed(fields, name, m.MOST_FETCHED * 2)
+    parts = listed(fields, name, m.MAX_FETCHED_RECORDS * 2)
     return tuple(checked_bytes(part, name, 1, RECORD_BYTES) for part in parts)
 
 

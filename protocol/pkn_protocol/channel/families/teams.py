@@ -12,8 +12,8 @@ from pkn_protocol.records.limits import AUDIENCE_BYTES
 
 
 def _pull(f: Fields) -> m.Pull:
-    tags = tuple(checked_bytes(one, "tags", TAG_BYTES, TAG_BYTES) for one in listed(f, "tags", m.MOST_PROOFS))
-    return m.Pull(f.text("circle", AUDIENCE_BYTES), links(f, "ids", m.MOST_FETCHED), tags)
+    tags = tuple(checked_bytes(one, "tags", TAG_BYTES, TAG_BYTES) for one in listed(f, "tags", m.MAX_PROOFS))
+    return m.Pull(f.text("circle", AUDIENCE_BYTES), links(f, "ids", m.MAX_FETCHED_RECORDS), tags)
 
 
 def _box(value: Value) -> tuple[Cid, bytes]:
@@ -50,7 +50,7 @@ TEAMS: Table = (
             Stage.OPEN,
             lambda f: m.Changes(
                 blocks(f),
-                tuple(map(_box, listed(f, "keys", m.MOST_FETCHED))),
+                tuple(map(_box, listed(f, "keys", m.MAX_FETCHED_RECORDS))),
                 flag(f, "member"),
                 flag(f, "more"),
                 flag(f, "refused"),

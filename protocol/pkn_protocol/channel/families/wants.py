@@ -41,7 +41,7 @@ def _floor(value: Value) -> m.WantEntry:
 
 def _hashes(fields: Fields, name: str) -> Iterator[bytes]:
     value = fields.take(name)
-    data = b"" if value is None else checked_bytes(value, name, 0, m.MOST_WANTED * HASH_BYTES)
+    data = b"" if value is None else checked_bytes(value, name, 0, m.MAX_WANTED_AUTHORS * HASH_BYTES)
     if len(data) % HASH_BYTES:
         raise BadField(f"{name}: {len(data)} bytes are no multiple of {HASH_BYTES}")
     return (data[at : at + HASH_BYTES] for at in range(0, len(data), HASH_BYTES))
@@ -49,7 +49,7 @@ def _hashes(fields: Fields, name: str) -> Iterator[bytes]:
 
 def _read_want(fields: Fields) -> m.Want:
     plain = tuple(map(m.WantEntry, _hashes(fields, "a")))
-    floors = map(_floor, listed(fields, "f", m.MOST_WANTED - len(plain)))
+    floors = map(_floor, listed(fields, "f", m.MAX_WANTED_AUTHORS - len(plain)))
     return m.Want(
         fields.integer("n", 1, COUNT),
         fields.optional_integer("b", 0, COUNT) or 0,
@@ -98,7 +98,7 @@ WANTS: Table = (
             lambda f: m.Circles(
                 tuple(
                     checked_bytes(p, "proofs", KEY_BYTES, KEY_BYTES)
-                    for p in listed(f, "proofs", m.MOST_PROOFS)
+                    for p in listed(f, "proofs", m.MAX_PROOFS)
                 )
             ),
             lambda x: {"proofs": list(x.proofs)},

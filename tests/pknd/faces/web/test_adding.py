@@ -222,7 +222,7 @@ async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     assert "too old" in (await drop(browser, "", notes, token="stale"))[1]
     assert "No file was chosen" in (await drop(browser, "", {}))[1]
     assert "name of a file" in (await drop(browser, "", {"a": "x", "a/b": "y"}))[1]
-    monkeypatch.setattr("pknd.faces.web.imports.uploads.MOST_BYTES", 40)
+    monkeypatch.setattr("pknd.faces.web.imports.uploads.MAX_BYTES", 40)
     assert "at most" in (await drop(browser, "", notes))[1]
     await drop(browser, "", {"forgotten.md": "# Forgotten"})
     await anna.daemon.faces.browser.stop()

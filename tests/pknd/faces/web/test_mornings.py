@@ -79,7 +79,7 @@ async def test_a_stored_page_follows_names_upgrades_erasures_and_rights(tmp_path
 
 
 async def test_stored_pages_are_bounded(anna, browser, monkeypatch) -> None:
-    monkeypatch.setattr(renderings, "_MOST_BYTES", 3000)
+    monkeypatch.setattr(renderings, "_MAX_CACHE_BYTES", 3000)
     for number, size in enumerate((800, 800, 800, 800, 4000)):
         words = Random(number).randbytes(size).hex()
         _, view = await browser.get(f"/items/{await published(anna, f'# Log{chr(10)}{words}', 'private')}")

@@ -20,7 +20,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.news.gatherer import Gatherer
 from pknd.finding.news.service import NewsFeed
-from pknd.finding.search.discovering import Discovering
+from pknd.finding.search.expert_search import ExpertSearch
 from pknd.finding.search.matching.matcher import Matchers
 from pknd.finding.search.meaning.service import Meaning
 from pknd.finding.search.peers.recent_hits import RecentHits
@@ -58,10 +58,10 @@ class Reader:
             return Holders("", {})
 
         meaning = Meaning(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
-        discovering = Discovering(
+        expert_search = ExpertSearch(
             self.env, config, self, holders, meaning, RecentHits(), matchers := Matchers()
         )
-        self.gatherer = Gatherer(self.env, self, holders, discovering.may_know, matchers)
+        self.gatherer = Gatherer(self.env, self, holders, expert_search.may_know, matchers)
         self.news = NewsFeed(self.env, self, self.gatherer, holders)
         self._running = None
 

@@ -10,14 +10,14 @@ from contextlib import aclosing
 import pytest
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.news import MOST_WATCHES, WatchMatch, WatchRequest
+from pkn_protocol.control.news import MAX_WATCHES, WatchMatch, WatchRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Item, Rating, Record, Retraction
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.finding.news.gatherer import MATCHES_WAITING, MOST_WATCHING
+from pknd.finding.news.gatherer import MATCHES_WAITING, MAX_WATCHERS
 from pknd.storage.store.news import unread as store_news
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import DOUBTED_AUTHOR
 from tests.pknd.finding.news.conftest import Reader, titles, told
@@ -261,7 +261,7 @@ async def test_all_versions_that_come_at_once_are_one_item(reader: Reader, anna:
 async def test_of_somebody_who_never_looks_the_oldest_news_go(
     reader: Reader, anna: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(store_news, "MOST_NEWS", 3)
+    monkeypatch.setattr(store_news, "MAX_NEWS", 3)
     await reader.trusts(anna)
     reader.look()
     for number in range(5):
@@ -298,7 +298,7 @@ async def test_an_item_that_cannot_be_looked_at_does_not_hide_those_behind_it(
     await reader.trusts(anna)
     asked: list[str] = []
 
-    def may_know(_: sqlite3.Connection, held: Held) -> bool:
+    def may_know(_: sqlite3.Connection, held: StoredRecord) -> bool:
         asked.append(held.record.kind)
         raise ValueError("a fault")
 
@@ -377,10 +377,10 @@ async def test_who_does_not_read_is_told_how_many_matches_there_were(reader: Rea
 @pytest.mark.slow
 async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Reader) -> None:
     reader.look()
-    streams = [reader.news.watch(WatchRequest("keels")) for _ in range(MOST_WATCHING)]
+    streams = [reader.news.watch(WatchRequest("keels")) for _ in range(MAX_WATCHERS)]
     for stream in streams:
         await anext(stream)
-    with pytest.raises(DomainError, match=f"{MOST_WATCHING} questions are being watched") as refused:
+    with pytest.raises(DomainError, match=f"{MAX_WATCHERS} questions are being watched") as refused:
         await anext(reader.news.watch(WatchRequest("keels")))
     assert refused.value.code == ErrorCode.TOO_MANY and "--save" in in_words(refused.value.hint)
     await streams[0].aclose()
@@ -392,7 +392,7 @@ async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Read
 
 @pytest.mark.slow
 async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> None:
-    for number in range(MOST_WATCHES):
+    for number in range(MAX_WATCHES):
         await reader.news.save(f"keels {number}", WatchRequest("keels"))
     with pytest.raises(DomainError) as refused:
         await reader.news.save("one more", WatchRequest("keels"))

@@ -12,11 +12,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.folder import walk
 from pknd.formats.capture.files.media_types import media_type
 from pknd.formats.capture.files.reading import address_in, capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import CaptureError, ItemKind
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 
 

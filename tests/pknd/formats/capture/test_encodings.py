@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.parsed_content import ItemKind
 
 WEST = "# Café à Genève\n\nUn café, s’il vous plaît. Le dîner était déjà prêt.\n"
 RUSSIAN = "# Огород\n\nВесной я сею морковь и редис.\n"

@@ -14,22 +14,22 @@ import pytest
 
 from pkn_system import system
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.notion_markup import with_callouts
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
 from tests.support.confluence_exports import macro, xml_export, xml_page
 
 
-def unfolded(path: Path) -> Unfolding:
+def unfolded(path: Path) -> ConversionOutput:
     found = recognise(path)
     assert found is not None
     folder = path.parent / f"{path.name}-unfolded"
     folder.mkdir()
-    out = Unfolding(folder, path.name, lambda size: None)
-    for _ in found.unfold(path, out):
+    out = ConversionOutput(folder, path.name, lambda size: None)
+    for _ in found.convert(path, out):
         pass
     assert {one.relative_to(folder).as_posix() for one in folder.rglob("*") if one.is_file()} == set(out.keys)
     return out
@@ -452,7 +452,7 @@ class TestHostile:
 
         assert found is not None
         with pytest.raises(DomainError, match="full"):
-            list(found.unfold(tmp_path / "N.enex", Unfolding(tmp_path, "N.enex", full)))
+            list(found.convert(tmp_path / "N.enex", ConversionOutput(tmp_path, "N.enex", full)))
 
     def test_a_cut_file_gives_what_stands_before(self, tmp_path: Path) -> None:
         made.write_evernote(tmp_path / "N.enex")

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import pytest
 
-from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.parsed_content import ItemKind
 
 
 class Form(NamedTuple):

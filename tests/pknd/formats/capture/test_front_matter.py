@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.control.items import PublishRequest
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.publish import capture_given
 
 BODY = "# Diary\n\nOnly for me.\n"
@@ -199,7 +199,7 @@ def test_a_file_of_fields_that_is_no_markdown_is_left_alone(tmp_path: Path) -> N
     assert capture_file(path).audience is None
 
 
-def told(fields: str) -> tuple[Captured, str]:
+def told(fields: str) -> tuple[ParsedContent, str]:
     """A note with these fields, and its warnings."""
     captured = capture_markdown(f"---\n{fields}\n---\n", fallback_title="file", is_typed=False)
     return captured, " ".join(captured.warnings)
@@ -342,6 +342,6 @@ def test_a_rule_is_no_title_of_a_plain_text(tmp_path: Path) -> None:
     ],
 )
 def test_what_is_typed_in_is_called_by_its_front_matter_or_by_what_follows(text: str, title: str) -> None:
-    given = capture_given(PublishRequest(text=text)).captured
+    given = capture_given(PublishRequest(text=text)).parsed
     assert given.title == title
     assert given.audience == ("private" if "private" in text else None)

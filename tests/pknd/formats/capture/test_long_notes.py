@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import reading
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.hidden_comments import for_others
 
 FILLER = "Die Tür zum Garten war schön und grün.\n\n" * 3_000
@@ -20,7 +20,7 @@ def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reading, "WHOLE_NOTE_BYTES", 400_000)
 
 
-def captured(path: Path, text: str, encoding: str = "utf-8") -> Captured:
+def captured(path: Path, text: str, encoding: str = "utf-8") -> ParsedContent:
     path.write_text(text, encoding)
     return reading.capture_file(path)
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.layouts import ExportFolders
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.parsed_content import CaptureError
 from tests.support import confluence_exports as made
 from tests.support.confluence_exports import Files, table, write_folder
 from tests.support.foreign_exports import PICTURE, write_zip
@@ -35,9 +35,9 @@ def shared(path: Path) -> dict[str, str]:
     """Unfold an export, and return the files that are not kept private."""
     found = recognise(path)
     assert found is not None
-    out = Unfolding(path.with_name(f"{path.name}-out"), path.name, lambda size: None)
+    out = ConversionOutput(path.with_name(f"{path.name}-out"), path.name, lambda size: None)
     out.folder.mkdir()
-    list(found.unfold(path, out))
+    list(found.convert(path, out))
     return {name: (out.folder / name).read_text("utf-8", "replace") for name in out.keys.keys() - out.private}
 
 

@@ -14,11 +14,11 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.word import SIMPLER
 from pknd.formats.media.pages import pandoc
-from pknd.formats.media.pages.converter import Page, PageConverter, syntax_of
+from pknd.formats.media.pages.converter import ConvertedPage, PageConverter, syntax_of
 from pknd.formats.media.reader import MediaReader
 from tests.support.documents import odf, said, word_file
 
-Convert = Callable[[str, bytes], Page]
+Convert = Callable[[str, bytes], ConvertedPage]
 run = "<w:r><w:t>{}</w:t></w:r>".format
 
 
@@ -26,7 +26,7 @@ run = "<w:r><w:t>{}</w:t></w:r>".format
 def convert(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Convert]:
     reader, folder = MediaReader(), tmp_path_factory.mktemp("files")
 
-    def converted(suffix: str, data: bytes) -> Page:
+    def converted(suffix: str, data: bytes) -> ConvertedPage:
         (path := folder / f"file{suffix}").write_bytes(data)
         return PageConverter(reader).page(path, syntax_of(path) or "", capture_file(path))
 
@@ -72,10 +72,10 @@ def test_the_words_of_fields_ruby_and_shapes_stay(convert: Convert) -> None:
         (f"{run('7 of ')}<w:unknown>{run('7')}</w:unknown>", f"{SIMPLER}\n\n7 of 7"),
     ):
         page = convert(".docx", word_file(f"<w:p>{content}</w:p>"))
-        assert ((page.captured.text or "").partition("\n\n*Made from")[0], page.losses.words) == (text, ())
+        assert ((page.parsed.text or "").partition("\n\n*Made from")[0], page.losses.words) == (text, ())
     ruby = "<body><p><ruby><ruby-base>木</ruby-base><ruby-text>き</ruby-text></ruby></p></body>"
     for suffix, data in ((".odt", odf("", {}, ruby)), (".html", "<ruby>木<rt>き</rt></ruby>".encode())):
-        assert "木(き)" in (convert(suffix, data).captured.text or "")
+        assert "木(き)" in (convert(suffix, data).parsed.text or "")
 
 
 def test_a_cropped_picture_is_cropped(convert: Convert) -> None:
@@ -144,7 +144,7 @@ def test_hidden_rows_entries_and_shapes_stay_out(convert: Convert) -> None:
     oval = f'<v:oval style="visibility:hidden"><w:txbxContent>{said("qq")}</w:txbxContent></v:oval>'
     word = word_file(f"{said('a')}<w:p><w:r><w:pict>{oval}</w:pict></w:r></w:p>")
     for page in (convert(".html", html), convert(".docx", word)):
-        assert "qq" not in f"{page.captured.title}{page.captured.text}"
+        assert "qq" not in f"{page.parsed.title}{page.parsed.text}"
         assert not list(page.losses.warnings())
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pknd.formats.recognition.sound import RATE
-from pknd.formats.recognition.timestamps import MOST_TOKENS, finished
+from pknd.formats.recognition.timestamps import MAX_TOKENS, finished
 
-FAST = " w" * (MOST_TOKENS - 2)
+FAST = " w" * (MAX_TOKENS - 2)
 
 
 @pytest.mark.parametrize(

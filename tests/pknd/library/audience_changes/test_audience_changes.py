@@ -144,7 +144,7 @@ async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
     gone, unseen = await write(ann, "# Gone", "trusted"), await write(ben, "# Unseen", "private")
     await ann.library.items.retract(gone.id)
     index = await write(ann, f"# Index\n\n[a](pkn:{gone.id}) ![b](pkn:{unseen.id})", "private")
-    claim = UnsignedVersion(capture_markdown("# Claim", fallback_title=""), "trusted").stating(
+    claim = UnsignedVersion(capture_markdown("# Claim", fallback_title=""), "trusted").with_fields(
         was=(parse_cid(gone.id), parse_cid(unseen.id))
     )
     await ben.library.publisher.publish([claim])

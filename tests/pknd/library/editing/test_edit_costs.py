@@ -31,7 +31,7 @@ from tests.support.sizes import sizes
 
 pytestmark = pytest.mark.slow
 
-MOST_READS = 5
+MAX_READS = 5
 FEW = 20
 """Versions after which `replaces` is full."""
 _COUNTED = ContextVar[Counter[str] | None]("counted", default=None)
@@ -96,7 +96,7 @@ async def test_an_edit_reads_little_however_long_the_history(
             _COUNTED.set(counts)
             page = await items.edit(page.item or page.id, EditRequest(text=text, shown=(page.id,)))
             _COUNTED.set(None)
-    assert all(one["read"] <= MOST_READS and one["write"] == 1 for one in costs), costs
+    assert all(one["read"] <= MAX_READS and one["write"] == 1 for one in costs), costs
     assert_no_growth(costs[0], costs[1], "statements", "decodes", "steps")
 
 

@@ -190,7 +190,7 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         publisher = ben.daemon.library.publisher
         titled = placement_fields(Placement(folder="/it", title="Say qqsesame"))
         circle = next(iter(publisher.people.circles))
-        await publisher.commit([UnsignedRecord("place", circle, extra=titled, premises=())])
+        await publisher.commit([UnsignedRecord("place", circle, extra=titled, preconditions=())])
         await settle()
 
         done = await run(ann, words="qqsesame", circle=CIRCLE)

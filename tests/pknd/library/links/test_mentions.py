@@ -12,14 +12,14 @@ from markupsafe import Markup
 from pkn_protocol.records.ids import AuthorId, did_key
 from pknd.faces.web.common.mentions import with_mentions
 from pknd.library.links.mention_names import mentions_in
-from pknd.library.links.mentions import Readers, mention_warnings, mentioned, without_petnames
+from pknd.library.links.mentions import MentionAudience, mention_warnings, mentioned, without_petnames
 from pknd.social.trust.view import PeopleView
 
 NAMES = ["Me", "Anna", "Anna Maria", "Seán O'Neil", "Kim", "Kim", "田中", "Outsider"]
 PEOPLE = [AuthorId(bytes([number]) * 32) for number in range(len(NAMES))]
 ME, ANNA, MARIA, SEAN, KIM, OTHER_KIM, TANAKA, OUTSIDER = PEOPLE
 VIEW = PeopleView(ME, {}, dict(zip(PEOPLE, NAMES, strict=True)), dict.fromkeys(PEOPLE, 1), {}, {}, {})
-READERS = Readers("trusted", frozenset(PEOPLE) - {OUTSIDER})
+READERS = MentionAudience("trusted", frozenset(PEOPLE) - {OUTSIDER})
 THIS_KIM = f"@Kim#{did_key(KIM)[-6:]}"
 
 
@@ -54,7 +54,7 @@ def test_the_writer_learns_who_is_not_told() -> None:
 
 
 def test_a_reader_goes_before_a_namesake() -> None:
-    assert mentioned(VIEW, "@Kim", Readers("trusted", frozenset({OTHER_KIM}))) == (OTHER_KIM,)
+    assert mentioned(VIEW, "@Kim", MentionAudience("trusted", frozenset({OTHER_KIM}))) == (OTHER_KIM,)
 
 
 def test_only_prose_becomes_a_link() -> None:

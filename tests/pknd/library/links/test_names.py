@@ -6,7 +6,7 @@ import unicodedata
 
 import pytest
 
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 
 ROOT = "/home/ann/notes"
 FILES = (
@@ -93,8 +93,8 @@ MEANT = [
 
 
 @pytest.fixture(scope="module")
-def names() -> Names:
-    found = Names([ROOT])
+def names() -> FileNameIndex:
+    found = FileNameIndex([ROOT])
     for file in FILES:
         number = found.add(f"{ROOT}/{file}")
         if file == "x.org":
@@ -106,7 +106,7 @@ def names() -> Names:
 
 @pytest.mark.parametrize(("place", "link", "meant"), MEANT)
 def test_a_link_means_the_file_that_its_program_would_open(
-    names: Names, place: str, link: str, meant: str | None
+    names: FileNameIndex, place: str, link: str, meant: str | None
 ) -> None:
     number = names.find(link, f"{ROOT}/{place}")
     assert (None if number is None else names.paths[number].removeprefix(f"{ROOT}/")) == meant

@@ -21,7 +21,7 @@ from pkn_protocol.control.recognition import (
     RecognitionState,
 )
 from pkn_protocol.records.ids import parse_cid
-from pkn_protocol.records.recognised import Paragraph, Part
+from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
 from pknd.formats.recognition.programs import FileFailed
 from pknd.formats.recognition.steps import Step
@@ -58,7 +58,7 @@ async def scanned(person: Inside, file: Path, *texts: str, audience: str = CIRCL
     return await publish(person, file, audience)
 
 
-async def write(person: Inside, item: str, *parts: Part) -> None:
+async def write(person: Inside, item: str, *parts: RecognisedPart) -> None:
     held = person.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
     assert held is not None
     await person.daemon.library.publisher.commit(word_drafts(held.record, parts))
@@ -75,7 +75,7 @@ async def misread(person: Inside, file: Path, pages: dict[str, str]) -> str:
     await person.daemon.social.settings.set("recognise", "off")
     item = await scanned(person, file, *pages)
     parts = [
-        Part(
+        RecognisedPart(
             1000 * number * (number > 1),
             1000 * (number + 1),
             (Paragraph(1000 * number, text),),
@@ -223,7 +223,9 @@ async def test_a_failure_within_an_earlier_paragraph_of_speech_keeps_it(tmp_path
 
     async with (anna := Inside("Anna", tmp_path)).running() as daemon:
         item = await publish(anna, recording(tmp_path), "private")
-        await write(anna, item, Part(0, 60, (Paragraph(0, "Old first"), Paragraph(30, "Old last")), True))
+        await write(
+            anna, item, RecognisedPart(0, 60, (Paragraph(0, "Old first"), Paragraph(30, "Old last")), True)
+        )
         held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
         old = anna.env.store.read_now(lambda db: stored_words(db, held.record))
@@ -241,7 +243,7 @@ async def test_a_move_ends_no_erasure_and_is_none(tmp_path):
         assert await again(anna, clean) == AgainQueued(1) and await words(anna, clean) == ["Good night"]
         await turn(anna, "off")
         item = await scanned(anna, tmp_path / "b.pdf", "The walrus sleeps", "The walrus swims")
-        await write(anna, item, Part(0, 2000, (Paragraph(1000, "The walrus sleeps"),)))
+        await write(anna, item, RecognisedPart(0, 2000, (Paragraph(1000, "The walrus sleeps"),)))
         await erase(anna, "walrus")
         await change_audience(anna.daemon, item, "private")
         [file] = (await turn(anna, "mine")).failed
@@ -306,7 +308,7 @@ async def test_earlier_words_stay_where_none_are_found_and_behind_a_failure(tmp_
         document.save(tmp_path / "torn.pdf")
         await turn(anna, "off")
         torn = await publish(anna, tmp_path / "torn.pdf", CIRCLE)
-        await write(anna, torn, Part(0, 3000, (Paragraph(1000, "Goo"), Paragraph(2000, "Lost"))))
+        await write(anna, torn, RecognisedPart(0, 3000, (Paragraph(1000, "Goo"), Paragraph(2000, "Lost"))))
         await turn(anna, "mine")
         await again(anna, all=True)
         assert await words(anna, faint) == ["Faint pencil", "Good night"]
@@ -429,7 +431,10 @@ async def test_a_recording_is_heard_again_up_to_its_corrected_minutes(tmp_path):
         item = await publish(anna, speech(tmp_path / "talk.ogg", said), "private")
         held = anna.env.store.read_now(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
-        parts = [Part(0, 8, (Paragraph(0, "Elegant"),)), Part(8, 12, (Paragraph(8, "My brother"),), True, 1)]
+        parts = [
+            RecognisedPart(0, 8, (Paragraph(0, "Elegant"),)),
+            RecognisedPart(8, 12, (Paragraph(8, "My brother"),), True, 1),
+        ]
         await daemon.library.publisher.commit(word_drafts(held.record, parts))
         for key, value in (("recognise", "mine"), ("speech_model", "tiny")):
             await daemon.social.settings.set(key, value)

@@ -16,7 +16,7 @@ from pkn_protocol.control.recognition import CorrectRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import parse_cid
-from pkn_protocol.records.recognised import Paragraph, Part
+from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import word_drafts
 from pknd.network.sync.changes import ChangeExchange
@@ -407,7 +407,7 @@ async def test_words_count_only_from_the_owner_or_a_writer(tmp_path):
         public, shared = [await spoken(anna, tmp_path, audience) for audience in ("public", CIRCLE)]
         await anna.daemon.social.roles.set_role(CIRCLE, RoleRequest("Bruno", "reader", yes=True))
         await settle()
-        forged = Part(0, 900, (Paragraph(5, "Buy pills"),), edits=9)
+        forged = RecognisedPart(0, 900, (Paragraph(5, "Buy pills"),), edits=9)
         for item in (public, shared):
             assert not (await shown(bruno, item)).may_correct
             with pytest.raises(DomainError, match="only its author, or a writer"):

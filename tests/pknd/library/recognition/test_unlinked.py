@@ -52,7 +52,7 @@ async def other_ways(person: Inside) -> set[str]:
     updates = [update async for update in finding.queries.query(QueryRequest("gardener", timeout_ms=30_000))]
     found = {
         "peers": updates[-1].result.hits,
-        "who": (await finding.discovering.who(WhoRequest("gardener"))).people,
+        "who": (await finding.expert_search.who(WhoRequest("gardener"))).people,
         "saved": any(line.watches for line in (await finding.news.news(limit=9, bundled=False)).lines),
     }
     return {way for way, result in found.items() if result}

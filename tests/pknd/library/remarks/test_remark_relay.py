@@ -38,7 +38,7 @@ from pknd.storage.store.engine.salvage import salvage
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.relayed import MOST_PASSED_ON
+from pknd.storage.store.records.relayed import MAX_RELAYED_REMARKS
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum, held_of
 from pknd.storage.store.social.circles import add_epoch, latest_grants
 from pknd.storage.store.social.people import devices_of, set_opinion
@@ -219,9 +219,9 @@ def test_what_was_not_written_for_the_author_of_a_sealed_item_is_not_passed_on(
 
 @pytest.mark.slow
 def test_one_person_cannot_fill_the_readers_disks(writer: Writer) -> None:
-    for number in range(MOST_PASSED_ON + 5):
+    for number in range(MAX_RELAYED_REMARKS + 5):
         writer.take(comment(f"Remark {number}", time=NOW + number))
-    assert writer.pass_on() == MOST_PASSED_ON
+    assert writer.pass_on() == MAX_RELAYED_REMARKS
     writer.take(comment("Hers", by=CHIARA))
     assert writer.pass_on() == 1
 

@@ -12,9 +12,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.ids import DeviceId
+from pknd.network.channel.bounded_queue import BoundedQueue
 from pknd.network.channel.budgets import ArrivalBudgets, Bucket, Meter, network_of
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.mailbox import Mailbox
 from pknd.network.channel.tls import certificate_key, make_certificate, server_context
 from tests.support.party import Randomness, key_of
 
@@ -94,7 +94,7 @@ def test_strangers_share_one_budget() -> None:
 
 
 async def test_a_full_mailbox_makes_the_sender_wait_and_an_ended_one_tells_why() -> None:
-    box: Mailbox[int] = Mailbox(10, most_bytes=100)
+    box: BoundedQueue[int] = BoundedQueue(10, most_bytes=100)
     await box.put(1, 500)
     waiting = asyncio.ensure_future(box.put(2, 1))
     await asyncio.sleep(0)

@@ -60,7 +60,7 @@ def test_a_row_that_was_given_to_another_record_is_that_ones() -> None:
 def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(withheld_texts, "MOST_NOTED", 3)
+    monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
     asked = WithheldTexts(MINUTE)
     # More than there is room for, in turn: they do not push each other out before any has all its rounds.
     for number in range(ROUNDS):
@@ -70,7 +70,7 @@ def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
 
 
 def test_what_was_forgotten_for_want_of_room_begins_anew(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(withheld_texts, "MOST_NOTED", 3)
+    monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
     asked = WithheldTexts(MINUTE)
     for number in range(ROUNDS - 1):
         asked.absent(record(0), 9, number * MINUTE)

@@ -11,7 +11,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.mailbox.files import FILE_BYTES, Kind, name_of
+from pkn_protocol.mailbox.files import FILE_BYTES, FileKind, name_of
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.folder import Folder
 from pknd.network.mailbox.places.webdav import WebDav
@@ -64,14 +64,14 @@ async def test_bad_files_stop_nothing_and_lost_ones_are_posted_again(tmp_path: P
     flipped.write_bytes(flipped.read_bytes()[::-1])
     lost.unlink()
     foreign = [
-        whole.with_name(one) for one in ("pack (conflict).pkn", *(name_of(kind, b"?") for kind in Kind))
+        whole.with_name(one) for one in ("pack (conflict).pkn", *(name_of(kind, b"?") for kind in FileKind))
     ]
-    for file in [*foreign, large := whole.with_name(name_of(Kind.LETTER, b""))]:
+    for file in [*foreign, large := whole.with_name(name_of(FileKind.LETTER, b""))]:
         file.write_bytes(b"?")
     os.truncate(large, FILE_BYTES + 1)
     async with awake(bruno):
         assert readable(bruno) == {"Whole"}
-    (later := whole.with_name(name_of(Kind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
+    (later := whole.with_name(name_of(FileKind.PACK, b"another hash"))).write_bytes(b"pkn mailbox 2\n")
     for one in (bruno, anna, anna):
         team.skip(hours=2)
         await visit(one)

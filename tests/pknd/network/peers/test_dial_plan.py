@@ -23,7 +23,7 @@ from pknd.network.channel.dial import Turn
 from pknd.network.peers.address_book import Address, AddressEntry
 from pknd.network.peers.dial_outcome import (
     FIRST_SECONDS,
-    MOST_SECONDS,
+    MAX_BACKOFF_SECONDS,
     DialOutcome,
     delay_seconds,
     is_refusal,
@@ -36,7 +36,7 @@ from pknd.network.peers.dial_plan import (
     DialPlan,
 )
 from pknd.network.peers.dialer import GUEST_SECONDS, Dialer
-from pknd.network.peers.lookout import Lookout
+from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
 from tests.support.settling import settle
 
@@ -54,13 +54,13 @@ def at(*addresses: Address) -> list[AddressEntry]:
 
 
 def plan() -> DialPlan:
-    return DialPlan(ME, chance=lambda: 0.0)
+    return DialPlan(ME, random=lambda: 0.0)
 
 
 @given(st.integers(0, 1000), st.floats(0, 1))
 def test_waits_grow_to_a_limit_and_are_never_nothing(failures: int, chance: float) -> None:
     wait = delay_seconds(failures, chance)
-    assert FIRST_SECONDS / 2 <= wait <= MOST_SECONDS
+    assert FIRST_SECONDS / 2 <= wait <= MAX_BACKOFF_SECONDS
     assert delay_seconds(failures + 1, chance) >= wait
 
 
@@ -136,7 +136,7 @@ def test_a_waiting_user_has_a_few_devices_dialled_early_and_the_server_among_the
     plans.add(ADA, [AddressEntry(HERE, "public")], "mdns", 0.0)
     for dial in plans.begin(0.0, nobody):
         plans.finished(dial, DialOutcome.FAILED, 0.0)
-    plans.hurry(lambda device: True, 0.1)
+    plans.retry_now(lambda device: True, 0.1)
     early = [dial.key for dial in plans.begin(0.1, nobody)]
     assert len(early) == 4 and ADA in early
 
@@ -183,7 +183,7 @@ def test_an_instance_that_says_goodbye_is_not_dialled_any_more() -> None:
 
 @pytest.fixture
 def most_targets(monkeypatch: pytest.MonkeyPatch) -> int:
-    monkeypatch.setattr("pknd.network.peers.dial_plan.MOST_TARGETS", 200)
+    monkeypatch.setattr("pknd.network.peers.dial_plan.MAX_TARGETS", 200)
     return 200
 
 
@@ -291,7 +291,7 @@ def dialer(connections: Scripted, known: list[DeviceId], limits: ViewLimits | No
         ME,
         connections,
         clock=asyncio.get_running_loop().time,
-        chance=lambda: 0.0,
+        random=lambda: 0.0,
         known=lambda: known + sorted(connections.connected),
         limits=limits,
     )
@@ -427,7 +427,7 @@ async def test_an_announcement_overtakes_a_dial_to_the_old_address() -> None:
 
 async def test_the_search_is_steady_while_the_user_waits_and_else_ever_slower() -> None:
     clock, is_inviting = asyncio.get_running_loop().time, False
-    lookout, times = Lookout(clock), [clock()]
+    discovery_timer, times = DiscoveryTimer(clock), [clock()]
 
     async def expects_guests() -> bool:
         return is_inviting
@@ -437,10 +437,10 @@ async def test_the_search_is_steady_while_the_user_waits_and_else_ever_slower() 
         await settle(seconds=seconds)
         return [round(later - earlier, -1) for earlier, later in pairwise(times)]
 
-    running = asyncio.create_task(lookout.run(lambda: times.append(clock()), expects_guests))
+    running = asyncio.create_task(discovery_timer.run(lambda: times.append(clock()), expects_guests))
     assert (await pauses(13_000))[-11:] == [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 3600, 3600]
     is_inviting = True
-    lookout.renew()
+    discovery_timer.renew()
     assert (await pauses(1000))[1:91] == [10] * 90
     running.cancel()
 
@@ -493,7 +493,7 @@ async def test_of_too_many_that_dialled_us_one_has_time_to_join_and_is_dropped()
     peers = many(20)
     connections = Scripted({})
     now, limits = 0.0, ViewLimits(full=4, target=4, most=8)
-    dialling = Dialer(ME, connections, clock=lambda: now, chance=lambda: 0.0, known=list, limits=limits)
+    dialling = Dialer(ME, connections, clock=lambda: now, random=lambda: 0.0, known=list, limits=limits)
     for device in list(peers)[:9]:
         connections.connected.add(device)
         dialling.met(device)
@@ -511,7 +511,7 @@ async def test_a_crowded_friend_is_dialled_again_when_the_last_other_one_goes() 
         ME,
         connections,
         clock=lambda: now,
-        chance=lambda: 0.0,
+        random=lambda: 0.0,
         known=list,
         describe=lambda device: NeighbourCandidate(device, near=True),
     )

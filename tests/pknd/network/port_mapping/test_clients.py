@@ -15,10 +15,10 @@ from async_upnp_client.const import HttpRequest
 
 from pkn_system.gateways import gateway_of_bsd, gateway_of_linux, gateway_of_windows
 from pknd.network.port_mapping.datagrams import NatPmp, Pcp
-from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, Route
+from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, RouterAddresses
 from pknd.network.port_mapping.upnp import RouterRequester
 
-HERE = Route("127.0.0.1", "127.0.0.1")
+HERE = RouterAddresses("127.0.0.1", "127.0.0.1")
 NONCE = b"twelve bytes"
 
 

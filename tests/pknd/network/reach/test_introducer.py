@@ -13,7 +13,7 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.reach.hashes import TICKET_PREFIX, handle_proof, sought_hash
+from pkn_protocol.reach.hashes import TICKET_PREFIX, handle_proof, lookup_hash
 from pkn_protocol.records.ids import did_key
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
@@ -45,7 +45,7 @@ class Visitor(Party):
             yield m.Arranged()
 
     async def seek(self, *others: Party, as_guests: bool = False) -> None:
-        hashes = tuple(sought_hash(other.author, self.link.peer.transcript) for other in others)
+        hashes = tuple(lookup_hash(other.author, self.link.peer.transcript) for other in others)
         await self.link.send(m.Seek(hashes, hashes if as_guests else (), (HANDLE,) if as_guests else ()))
 
     async def sees(self, *others: Party) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.sync.shares import MOST_STRANGERS, StrangersMet
+from pknd.network.sync.shares import MAX_STRANGERS, StrangersMet
 
 
 def author(number: int) -> AuthorId:
@@ -12,12 +12,12 @@ def author(number: int) -> AuthorId:
 
 def test_the_longest_unseen_is_forgotten() -> None:
     strangers = StrangersMet()
-    for number in range(3 * MOST_STRANGERS):
+    for number in range(3 * MAX_STRANGERS):
         strangers.met(author(number))
         strangers.met(author(0))
-    assert len(strangers) == MOST_STRANGERS
+    assert len(strangers) == MAX_STRANGERS
     strangers.forget([author(0)])
-    assert len(strangers) == MOST_STRANGERS - 1
+    assert len(strangers) == MAX_STRANGERS - 1
 
 
 def test_one_who_comes_again_or_is_trusted_takes_nobody_s_room() -> None:

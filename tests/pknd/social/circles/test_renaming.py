@@ -33,7 +33,7 @@ async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path,
             anna.daemon.social.people,
             compare=remove_chiara,
             tell_admins=network.seats.tell,
-            ask_for_copies=network.receipts.hurry,
+            ask_for_copies=network.receipts.retry_now,
             take_unread=network.mailboxes.take_unread,
         )
         with pytest.raises(DomainError, match="is not in aero"):

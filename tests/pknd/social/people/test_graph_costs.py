@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Profile, Vouch
 from pknd.storage.store.changes import Topic
@@ -48,9 +48,9 @@ async def test_a_vouch_counts_by_the_clock_though_no_record_changes(tmp_path: Pa
     async with ann.running() as daemon:
         people = daemon.social.people
         await people.trust(did_key(friend.party.author), petname="friend")
-        vouch = friend.sign("vouch", Vouch(author("far")), time=ann.now(), expires=ann.now() + MOST_AHEAD_MS)
+        vouch = friend.sign("vouch", Vouch(author("far")), time=ann.now(), expires=ann.now() + MAX_AHEAD_MS)
         await daemon.network.sync.take_packed([friend.party.device_record, vouch.block], friend.party.author)
         for steps in 0, 2, 0, -2, 0:
-            ann.offset = steps * MOST_AHEAD_MS
+            ann.offset = steps * MAX_AHEAD_MS
             await people.refresh()
             assert (author("far") in people.view.near) == (steps == 0)

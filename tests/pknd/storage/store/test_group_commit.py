@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.engine.writer import MOST_WAITING_WRITES
+from pknd.storage.store.engine.writer import MAX_WAITING_WRITES
 from pknd.storage.store.store import Store
 
 
@@ -111,13 +111,13 @@ async def test_waiting_writes_are_bounded(store: Store) -> None:
 
     first = asyncio.create_task(store.write(slow))
     await asyncio.to_thread(began.wait, 10)
-    many = [asyncio.create_task(store.write(setting(f"k{n}"))) for n in range(2 * MOST_WAITING_WRITES)]
+    many = [asyncio.create_task(store.write(setting(f"k{n}"))) for n in range(2 * MAX_WAITING_WRITES)]
     await asyncio.sleep(0)
-    assert store._writer._jobs.qsize() < MOST_WAITING_WRITES
-    for task in many[: MOST_WAITING_WRITES // 2]:
+    assert store._writer._jobs.qsize() < MAX_WAITING_WRITES
+    for task in many[: MAX_WAITING_WRITES // 2]:
         task.cancel()  # those who give up do not make room for more: their work is still queued
     await asyncio.sleep(0)
-    assert store._writer._jobs.qsize() < MOST_WAITING_WRITES
+    assert store._writer._jobs.qsize() < MAX_WAITING_WRITES
     go_on.set()
     await asyncio.gather(first, *many, return_exceptions=True)
 

@@ -74,14 +74,14 @@ def meet(db: sqlite3.Connection, device: bytes, person: Person, now: int, addres
 def test_a_peer_is_remembered_with_the_latest_working_address_first(
     db: sqlite3.Connection, anna: Person
 ) -> None:
-    for number in range(peers.MOST_ADDRESSES + 3):
+    for number in range(peers.MAX_ADDRESSES + 3):
         meet(db, b"d", anna, NOW + number, f"127.0.0.1:{number}")
     meet(db, b"d", anna, NOW + 99, "127.0.0.1:5")
     peers.left(db, DeviceId(b"d".ljust(32, b"\0")), now=NOW + 100, rtt_ms=1.5, bytes_in=10, bytes_out=20)
     assert fault(db, b"d", anna, NOW) == NOW + 500
     [peer] = peers.peers(db)
-    assert peer.addresses[:2] == ("127.0.0.1:5", f"127.0.0.1:{peers.MOST_ADDRESSES + 2}")
-    assert len(peer.addresses) == peers.MOST_ADDRESSES
+    assert peer.addresses[:2] == ("127.0.0.1:5", f"127.0.0.1:{peers.MAX_ADDRESSES + 2}")
+    assert len(peer.addresses) == peers.MAX_ADDRESSES
     assert (peer.last_seen, peer.rtt_ms, peer.bytes_in, peer.bytes_out) == (NOW + 100, 1.5, 10, 20)
     assert (peer.violations, peer.refused_until, peer.found) == (1, NOW + 500, "mdns")
 
@@ -104,7 +104,7 @@ def test_faults_in_a_row_are_counted_and_old_ones_are_not(db: sqlite3.Connection
 def test_new_keys_do_not_push_out_known_people(
     db: sqlite3.Connection, anna: Person, bruno: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(peers, "MOST_PEERS", 5)
+    monkeypatch.setattr(peers, "MAX_PEERS", 5)
     set_opinion(db, anna.author, "trusted", None, NOW)
     meet(db, b"anna", anna, NOW)
     for number in range(20):

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.readers import ReaderPool
-from pknd.storage.store.engine.soundness import Soundness
 
 
 def test_only_idle_connections_are_closed(tmp_path: Path) -> None:
     path = tmp_path / "pkn.db"
-    with closing(ReaderPool(path, Soundness(path))) as readers:
+    with closing(ReaderPool(path, CorruptionState(path))) as readers:
 
         def read(db: sqlite3.Connection) -> sqlite3.Connection:
             readers.release_memory()

@@ -13,7 +13,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.storage.backup.create import _snapshot
 from pknd.storage.home import open_home
-from pknd.storage.store.engine.soundness import problem_of
+from pknd.storage.store.engine.corruption import problem_of
 from pknd.storage.store.index.index import forgotten
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import ingest

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pknd.formats.media.feed_facts import MOST_ENTRIES, Enclosure, FeedFacts, ListedFeed
+from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedFacts, ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from tests.support.feed_texts import ATOM, PODCAST, entry, json_feed, rss
 from tests.support.sizes import promised
@@ -84,9 +84,7 @@ def test_a_page_names_its_feeds(reader: FeedReader) -> None:
 
 def test_the_newest_of_many_entries_are_read(reader: FeedReader) -> None:
     found = read(reader, rss(*(entry(number) for number in range(1_000))))
-    assert [one.id for one in found.entries] == [
-        f"g{number}" for number in range(999, 999 - MOST_ENTRIES, -1)
-    ]
+    assert [one.id for one in found.entries] == [f"g{number}" for number in range(999, 999 - MAX_ENTRIES, -1)]
 
 
 @promised(10)

@@ -52,8 +52,8 @@ def test_a_feed_that_has_ended_is_not_looked_at_again() -> None:
 
 
 def test_a_good_look_ends_the_waiting() -> None:
-    feed = after_success(failed(StoredFeed(1, "http://a/f"), 7), now=NOW, every=HOUR_MS, chance=0.5)
+    feed = after_success(failed(StoredFeed(1, "http://a/f"), 7), now=NOW, every=HOUR_MS, random=0.5)
     assert (feed.due, feed.not_before, feed.failures, feed.problem) == (NOW + HOUR_MS, 0, 0, None)
-    early = after_success(feed, now=NOW, every=HOUR_MS, chance=0.0).due or 0
-    late = after_success(feed, now=NOW, every=HOUR_MS, chance=1.0).due or 0
+    early = after_success(feed, now=NOW, every=HOUR_MS, random=0.0).due or 0
+    late = after_success(feed, now=NOW, every=HOUR_MS, random=1.0).due or 0
     assert (early, late) == (NOW + 54 * MINUTE_MS, NOW + 66 * MINUTE_MS)

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.parsed_content import ParsedContent
 from tests.support.folders import imported, items, write
 from tests.support.homes import unpack
 from tests.support.inside import Inside
@@ -191,7 +191,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
         | {"kale.md": "# Kale\n"},
     )
 
-    def as_before(path: Path) -> Captured:
+    def as_before(path: Path) -> ParsedContent:
         """Capture a file as a program would that takes titles from code, and knows no tags and links."""
         wrong = replace(capture_file(path), title="install it", tags=(), links=(), dated=5_000)
         return capture_file(path) if path.name == "kale.md" else wrong
@@ -200,7 +200,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
         with monkeypatch.context() as patched:
             patched.setattr("pknd.transfer.importing.conversions.capture_file", as_before)
             patched.setattr("pknd.library.sources.publish.capture_file", as_before)
-            patched.setattr("pknd.transfer.importing.survey.hrefs_of", lambda captured: captured.links)
+            patched.setattr("pknd.transfer.importing.scan.hrefs_of", lambda captured: captured.links)
             await daemon.library.items.publish(PublishRequest(path=str(notes / "named.md"), title="My leeks"))
             await daemon.library.items.publish(PublishRequest(path=str(notes / "tagged.md"), tags=("soup",)))
             await imported(ann, notes)

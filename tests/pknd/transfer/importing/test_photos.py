@@ -10,7 +10,7 @@ import pytest
 from PIL import Image
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
 from pknd.storage.store.social.recovery import begin_recovery
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside

@@ -15,14 +15,14 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.library.publishing.analysis import Analysed
-from pknd.library.publishing.publisher import Made, Publisher, UnsignedVersion
-from pknd.library.sources.planning import Readers
+from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.sources.planning import AudienceRules
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import SourceFile
 from pknd.transfer.importing.relinking import parts
-from pknd.transfer.importing.survey import Survey, Surveyed
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
 from tests.support.inside import Inside
 
 MB = 1024 * 1024
@@ -47,8 +47,8 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         (folder / f"{pair}.md").write_text(f"# {pair}\n\nsee [it](later.md)", encoding="utf-8")
     make = Publisher.make
 
-    def refusing(self: Publisher, draft: UnsignedVersion, analysed: Analysed) -> Made:
-        if draft.item is not None and draft.captured.title.startswith("bad"):
+    def refusing(self: Publisher, draft: UnsignedVersion, analysed: Analysed) -> SignedDraft:
+        if draft.item is not None and draft.parsed.title.startswith("bad"):
             raise DomainError("not-captured", "this cannot be published")
         return make(self, draft, analysed)
 
@@ -71,12 +71,12 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
 
 
 def test_what_is_read_at_once_is_bounded_in_bytes() -> None:
-    survey = Survey(None, "trusted", Names())
+    scan = ImportScan(None, "trusted", FileNameIndex())
     late = []
     for number, size in enumerate((20 * MB, 20 * MB, 40 * MB, *[1000] * 250)):
         file = SourceFile(Path(f"/{number}.md"), b"")
-        survey.files[number] = Surveyed(number, file, size, Readers("trusted"))
+        scan.files[number] = ScannedFile(number, file, size, AudienceRules("trusted"))
         late.append(number)
-    found = list(parts(survey, late))
+    found = list(parts(scan, late))
     assert [one for part in found for one in part] == late
     assert [len(part) for part in found] == [1, 1, 1, 100, 100, 50]

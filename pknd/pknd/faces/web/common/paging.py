@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from pkn_protocol.control.items import MOST_PAGES, PAGE_LENGTH
+from pkn_protocol.control.items import MAX_PAGES, PAGE_LENGTH
 from pkn_protocol.values import value_class
 
 
@@ -29,5 +29,5 @@ class Paging:
 def asked_page(request: web.Request) -> int:
     """Read the parameter `page`. Anything but a number means the first."""
     typed = request.query.get("page", "")
-    is_number = typed.isascii() and typed.isdecimal() and len(typed) < len(str(MOST_PAGES))
+    is_number = typed.isascii() and typed.isdecimal() and len(typed) < len(str(MAX_PAGES))
     return max(int(typed), 1) if is_number else 1

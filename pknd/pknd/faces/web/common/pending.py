@@ -13,13 +13,13 @@ from tempfile import TemporaryDirectory
 from threading import Lock
 from typing import IO
 
-from pkn_protocol.control.items import MOST_COPIED_BYTES
+from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.values import value_class
 from pknd.library.publishing.uploads import name_on_disk
 
-_MOST_BYTES = 4 * MOST_COPIED_BYTES
+_MAX_BYTES = 4 * MAX_COPIED_BYTES
 """Four full forms. Beyond that the oldest files go, and their form asks for them again."""
-_MOST_FILES = 2000
+_MAX_FILES = 2000
 
 
 @value_class
@@ -57,7 +57,7 @@ class PendingFiles:
                 copyfileobj(content, target)
                 file = self._files[key] = PendingFile(key, name, path, target.tell())
             held = self._files.values()
-            while len(held) > _MOST_FILES or sum(one.size for one in held) > _MOST_BYTES:
+            while len(held) > _MAX_FILES or sum(one.size for one in held) > _MAX_BYTES:
                 self._remove(next(iter(held)))
         return file
 

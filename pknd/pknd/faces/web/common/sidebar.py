@@ -30,10 +30,10 @@ from pknd.storage.store.records.trees import Child, Folder, Used
 
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
-_MOST_OPENED, MOST_BROWSERS = 8, 32
+_MAX_OPEN_FOLDERS, MAX_BROWSERS = 8, 32
 _READ = {"item.html": "item", "collection/folder.html": "front"}
 """The views that count as a look at a page, each with its name for that page."""
-_MOST_ROWS = 1024
+_MAX_CACHED_ROWS = 1024
 """Rows that stay rendered. Most views repeat those of the view before."""
 _Place = tuple[Root, str]
 
@@ -42,7 +42,7 @@ _Place = tuple[Root, str]
 class _Open:
     """The open folders of one browser: those that the user unfolded, and the way to the last view."""
 
-    unfolded: list[_Place] = field(default_factory=list)
+    expanded: list[_Place] = field(default_factory=list)
     branch: list[_Place] | None = None
 
 
@@ -60,7 +60,7 @@ class Row(NamedTuple):
     is_current: bool
 
 
-@word_cache(maxsize=_MOST_ROWS)
+@word_cache(maxsize=_MAX_CACHED_ROWS)
 def _row(root: Root, path: str, child: Child) -> Row:
     key = TreeView.key_of(child)
     if isinstance(child, Folder):
@@ -68,7 +68,7 @@ def _row(root: Root, path: str, child: Child) -> Row:
     return Row(key, child.title or "Untitled", child.kind, f"/items/{key}", path, False)
 
 
-@word_cache(maxsize=_MOST_ROWS)
+@word_cache(maxsize=_MAX_CACHED_ROWS)
 def _rendered(macro: Callable[[Root, Row], str], root: Root, row: Row) -> str:
     return macro(root, row)
 
@@ -128,7 +128,7 @@ class Trees:
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/tree", _unfold), web.get("/tree/events", _events), web.get("/sidebar", _again)]
+    return [web.get("/tree", _toggle_folder), web.get("/tree/events", _events), web.get("/sidebar", _again)]
 
 
 @web.middleware
@@ -200,7 +200,7 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
             copies = await face.network.deliveries.stage_in_teams()
         used = await face.library.collections.used()
         favourites = await face.library.shelf.favourites()
-        levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
+        levels |= await _levels(request, [one for one in {*branch, *opened.expanded} if one not in levels])
     except Exception as error:
         # The view itself may be the one that says how to repair the store.
         explained(error, request)
@@ -230,17 +230,17 @@ async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item:
     )
 
 
-async def _unfold(request: web.Request) -> web.StreamResponse:
+async def _toggle_folder(request: web.Request) -> web.StreamResponse:
     """Send the rows of a folder that the user has opened, or note that they have closed it."""
     query, opened = request.query, _open_in(request)
     place = Root(query.get("circle") or None, query.get("author") or None), query.get("path", TOP)
-    opened.unfolded = [one for one in opened.unfolded if one != place][1 - _MOST_OPENED :]
+    opened.expanded = [one for one in opened.expanded if one != place][1 - _MAX_OPEN_FOLDERS :]
     if "closed" in query:
         opened.branch = [one for one in opened.branch or () if one != place]
         return web.Response(status=204)
     if not (levels := await _levels(request, [place])):
         raise web.HTTPNotFound
-    opened.unfolded.append(place)
+    opened.expanded.append(place)
     return request.app[FACE].render(request, "collection/rows.html", trees=Trees(levels), place=place)
 
 

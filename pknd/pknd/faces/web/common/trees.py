@@ -20,7 +20,7 @@ from pknd.storage.store.records.trees import Child, Entry, Folder
 
 SIDEBAR_ROWS = 50
 """Items and subfolders of one level beside a text. The folder's own view has all."""
-_MOST_SIBLINGS = 1000
+_MAX_SIBLINGS = 1000
 
 
 class Root(NamedTuple):
@@ -103,7 +103,7 @@ async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
         return typed
     found = TOP
     for name in names_in(path):
-        [level] = await collections.levels([TreeRequest(circle, folder=found, limit=_MOST_SIBLINGS)])
+        [level] = await collections.levels([TreeRequest(circle, folder=found, limit=_MAX_SIBLINGS)])
         below = [one for one in level.children if isinstance(one, Folder)] if level else []
         found = posixpath.join(found, name)
         if all(one.path != found for one in below):

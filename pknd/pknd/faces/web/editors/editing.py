@@ -19,7 +19,7 @@ from pkn_protocol.control.items import (
     TextState,
 )
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
+from pkn_protocol.text.conflicts import MAX_WORDINGS, after_choice
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import tree_around
@@ -38,7 +38,7 @@ from pknd.library.live.point import point_of
 from pknd.library.versions.editors import refusal
 
 _FETCH_SECONDS = 10.0
-_CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MOST_WORDINGS)}}
+_CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MAX_WORDINGS)}}
 
 
 def routes() -> list[web.RouteDef]:

@@ -28,7 +28,7 @@ from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
 """Markdown would make headings and quotations of these lines."""
-_MOST_PARTS = 20
+_MAX_PARTS = 20
 """In one request. The editor asks again for the others."""
 
 
@@ -86,7 +86,7 @@ async def _preview(request: web.Request) -> web.StreamResponse:
     values, files = {name: field(fields, name) for name in fields}, [*filter(None, kept)]
     if "part" in fields:
         # The visual editor asks for the parts that it cannot draw, such as diagrams and embedded pages.
-        parts = [str(one).replace("\r\n", "\n") for one in fields.getall("part")[:_MOST_PARTS]]
+        parts = [str(one).replace("\r\n", "\n") for one in fields.getall("part")[:_MAX_PARTS]]
         shown = [await preview_of(face, values | {"text": one, "title": ""}, files) for one in parts]
         return web.json_response([str(one.text) for one in shown])
     preview = await preview_of(face, values, files)

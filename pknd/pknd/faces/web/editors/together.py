@@ -24,7 +24,7 @@ from pknd.library.contents.hidden_comments import with_comments_of
 from pknd.library.live.tab import Tab
 from pknd.storage.store.changes import Topic
 
-_MOST_MESSAGE_BYTES = 1 << 20
+_MAX_MESSAGE_BYTES = 1 << 20
 """An offer has up to 384 KiB of steps, which grow as a string within JSON."""
 _HELLO_SECONDS = 30.0
 _HEARTBEAT_SECONDS = 30.0
@@ -47,7 +47,7 @@ async def _opened(request: web.Request, heartbeat: float | None = None) -> web.W
     # The guard has checked the origin, if there is one. Browsers always name it for a WebSocket.
     if "Origin" not in request.headers:
         raise DomainError(ErrorCode.BAD_REQUEST, "this address is for the editor")
-    socket = web.WebSocketResponse(max_msg_size=_MOST_MESSAGE_BYTES, heartbeat=heartbeat, compress=False)
+    socket = web.WebSocketResponse(max_msg_size=_MAX_MESSAGE_BYTES, heartbeat=heartbeat, compress=False)
     await socket.prepare(request)
     return socket
 

@@ -18,7 +18,7 @@ from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, folder_meant, tree_around
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.imports.uploads import MOST_BYTES, MOST_FILES, UPLOADS, Upload, receive
+from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.social.trust.own_circles import PRIVATE
 
@@ -58,7 +58,7 @@ async def _target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
 async def _choose(request: web.Request) -> web.StreamResponse:
     tree, item = await _target(request)
     return request.app[FACE].render(
-        request, "import/choose.html", tree=tree, item=item, most_files=MOST_FILES, most_bytes=MOST_BYTES
+        request, "import/choose.html", tree=tree, item=item, most_files=MAX_FILES, most_bytes=MAX_BYTES
     )
 
 

@@ -37,7 +37,7 @@ _View = Callable[..., Awaitable[web.Response]]
 _Act = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
 _AUDIENCES = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
 _LISTED = 30
-_MOST_DIGITS = 9
+_MAX_DIGITS = 9
 
 
 def routes() -> list[web.RouteDef]:
@@ -78,7 +78,7 @@ def _form(view: _View, **acts: _Act) -> Callable[[web.Request], Awaitable[web.Re
 
 async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
     face, query = request.app[FACE], request.query
-    tag, offset = query.get("tag", ""), query.get("from", "")[:_MOST_DIGITS]
+    tag, offset = query.get("tag", ""), query.get("from", "")[:_MAX_DIGITS]
     wanted = BookmarkFilter(
         tags=(tag,) if tag else (),
         popular=bool(query.get("popular")),
@@ -167,7 +167,7 @@ async def _opml(request: web.Request) -> web.Response:
 async def _download(request: web.Request) -> web.Response:
     face = request.app[FACE]
     fields, entry = await face.form(request), request.match_info["item"]
-    number = field(fields, "number")[:_MOST_DIGITS]
+    number = field(fields, "number")[:_MAX_DIGITS]
     wanted = DownloadRequest(entry, int(number) if number.isdecimal() else 1, "transcript" in fields)
     done = await _summary(face.transfer.feeds.download(wanted))
     # A recording or transcript leads on to its episode.

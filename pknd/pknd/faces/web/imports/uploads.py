@@ -26,10 +26,10 @@ from pknd.faces.web.face import FACE, Face
 from pknd.library.publishing.uploads import name_on_disk
 from pknd.storage.store.records.folder_names import readable_name
 
-MOST_FILES, MOST_BYTES = 50_000, 8 * 1000**3
+MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
 """More belongs to `pkn import`, which needs no copy."""
-_MOST_LEVELS = 40
-_MOST_WAITING = 8
+_MAX_FOLDER_DEPTH = 40
+_MAX_IDLE_UPLOADS = 8
 _KEPT_SECONDS = 3600.0
 _CHUNK_BYTES, _CHECKED_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The free room is checked again after the second."""
@@ -86,7 +86,7 @@ class Uploads:
         idle = [name for name, one in self._held.items() if not one.is_importing]
         self._held[key] = upload
         self._expire_later(key)
-        for name in idle[: 1 - _MOST_WAITING]:
+        for name in idle[: 1 - _MAX_IDLE_UPLOADS]:
             await self.discard(name)
         return key
 
@@ -185,8 +185,8 @@ async def _receive(request: web.Request, folder: Path) -> None:
     face.check_token(request, start.token)
     count = size = checked = 0
     while (part := await start.parts.next() if count else start.first) is not None:
-        if (count := count + 1) > MOST_FILES:
-            raise _too_much(f"{MOST_FILES:,} files")
+        if (count := count + 1) > MAX_FILES:
+            raise _too_much(f"{MAX_FILES:,} files")
         if not isinstance(part, BodyPartReader):
             raise ValueError("the form is nested")
         stated = _FILE_NAME.fullmatch(part.headers.get("Content-Disposition", ""))
@@ -199,8 +199,8 @@ async def _receive(request: web.Request, folder: Path) -> None:
         try:
             while not part.at_eof():
                 chunk = await part.read_chunk(_CHUNK_BYTES)
-                if (size := size + len(chunk)) > MOST_BYTES:
-                    raise _too_much(amounts.size(MOST_BYTES))
+                if (size := size + len(chunk)) > MAX_BYTES:
+                    raise _too_much(amounts.size(MAX_BYTES))
                 if size > checked:
                     checked = size + _CHECKED_BYTES
                     await asyncio.to_thread(face.transfer.work.uploads.check_room, _CHECKED_BYTES)
@@ -213,8 +213,8 @@ def _create(folder: Path, name: str) -> IO[bytes]:
     """Open a new file below a folder, whatever its name says. A namesake gets a number."""
     # Browsers write a quote so.
     names = [name_on_disk(one) for one in name.replace("%22", '"').split("/") if one.strip(".")] or ["file"]
-    if len(names) > _MOST_LEVELS:
-        raise _too_much(f"{_MOST_LEVELS} levels of folders")
+    if len(names) > _MAX_FOLDER_DEPTH:
+        raise _too_much(f"{_MAX_FOLDER_DEPTH} levels of folders")
     path = first = folder.joinpath(*names)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -8,7 +8,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.face import FACE
 
-_MOST_SECRET_CHARS = 100
+_MAX_SECRET_CHARS = 100
 
 
 def routes() -> list[web.RouteDef]:
@@ -45,6 +45,6 @@ async def _content(request: web.Request) -> web.StreamResponse:
 
 def _secret(request: web.Request) -> str:
     secret = request.match_info["secret"]
-    if len(secret) > _MOST_SECRET_CHARS:
+    if len(secret) > _MAX_SECRET_CHARS:
         raise web.HTTPNotFound
     return secret

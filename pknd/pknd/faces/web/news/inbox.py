@@ -7,7 +7,7 @@ import json
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from pkn_protocol.control.news import MOST_LINES, News
+from pkn_protocol.control.news import MAX_LINES, News
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, IN_PLACE, UNREAD, digest, number
 
@@ -51,9 +51,9 @@ def _is_navigation(request: web.Request) -> bool:
 async def _inbox(request: web.Request) -> web.StreamResponse:
     face, every = request.app[FACE], "all" in request.query
     feed = face.finding.news
-    news, skip = await feed.news(limit=MOST_LINES, bundled=True), number(request.query, "skip")
+    news, skip = await feed.news(limit=MAX_LINES, bundled=True), number(request.query, "skip")
     personal = await feed.personal(limit=_LINES, bundled=not every, skip=skip)
-    shown = min(max(number(request.query, "earlier"), _LINES), MOST_LINES)
+    shown = min(max(number(request.query, "earlier"), _LINES), MAX_LINES)
     return face.render(
         request,
         "inbox.html",
@@ -61,7 +61,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
         personal=personal,
         skip=skip,
         total=await feed.unread(bundled=not every),
-        more_earlier=min(2 * shown, MOST_LINES) if shown < MOST_LINES else None,
+        more_earlier=min(2 * shown, MAX_LINES) if shown < MAX_LINES else None,
         others=[line for line in news.lines if not line.personal],
         upto=news.upto,
         unseen=news,
@@ -74,7 +74,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
-        news = await request.app[FACE].finding.news.news(limit=MOST_LINES, bundled=True)
+        news = await request.app[FACE].finding.news.news(limit=MAX_LINES, bundled=True)
         return _digest(news)
 
     return await send_changes(request, current)

@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 
 _WORDS = re.compile(r"\s+|[^\s]+")
 _HUNK = re.compile(r"^@@ .* @@")
-_MOST_PAIRS = 4_000_000
+_MAX_WORD_PAIRS = 4_000_000
 """Pairs of words compared for one view. The work grows with the product of both sides."""
 
 
@@ -35,10 +35,10 @@ class Place:
 def suggested_places(comments: Sequence[Comment]) -> dict[str, list[Place]]:
     """Find the places of each suggestion. Together they take as long as one diff."""
     diffs = {one.id: one.suggestion.diff for one in comments if one.suggestion is not None}
-    return {comment: list(places(diff, _MOST_PAIRS // len(diffs))) for comment, diff in diffs.items()}
+    return {comment: list(places(diff, _MAX_WORD_PAIRS // len(diffs))) for comment, diff in diffs.items()}
 
 
-def places(diff: str, most_pairs: int = _MOST_PAIRS) -> Iterator[Place]:
+def places(diff: str, most_pairs: int = _MAX_WORD_PAIRS) -> Iterator[Place]:
     """The places of a unified diff."""
     was: list[str] = []
     now: list[str] = []

@@ -11,7 +11,7 @@ from pkn_protocol.amounts import clock
 from pkn_protocol.control.items import ItemDetail
 from pknd.faces.web.face import Face
 
-_MOST_PREVIEWS = 20
+_MAX_PREVIEWS = 20
 """Each costs the browser a decoder and some requests."""
 _PLAYER = re.compile(r'<(?:audio|video) [^<>]*?src="/items/(bafyrei[a-z2-7]{52})/content"[^<>]*>')
 _TAG = re.compile(r"""(<(?>[^<>"]|"[^"]*")*+>)""")
@@ -30,7 +30,7 @@ async def with_players(face: Face, item: ItemDetail, text: Markup | None) -> Mar
     if text is None or not (embedded or item.recordings):
         return text
     items, html = face.library.items, str(text)
-    known = await items.playables(embedded[:_MOST_PREVIEWS])
+    known = await items.playables(embedded[:_MAX_PREVIEWS])
 
     def previewed(player: re.Match[str]) -> str:
         is_stored, length = known.get(player[1], (False, None))

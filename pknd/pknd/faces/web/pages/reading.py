@@ -26,7 +26,7 @@ from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.players import with_players
 from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
-from pknd.faces.web.questions.conversation import surroundings_of, without_preamble
+from pknd.faces.web.questions.conversation import load_question_context, without_preamble
 from pknd.faces.web.questions.model_offer import offered_download
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
@@ -113,7 +113,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
         threads=await threads(face, detail, near, text.html),
         model_offer=await offered_download(request, detail),
-        around=await surroundings_of(face, detail),
+        around=await load_question_context(face, detail),
         replying=request.query.get("reply"),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},

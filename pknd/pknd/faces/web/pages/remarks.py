@@ -20,7 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors.draft_forms import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to, own_address
-from pknd.library.publishing.premises import Overtaken
+from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.remarks.quotes import QuoteMissingError
 from pknd.library.remarks.seen_readers import ReadersChangedError
 
@@ -145,15 +145,15 @@ async def _share(sent: web.Request) -> web.StreamResponse:
     )
     try:
         shared = await face.finding.referrals.share(ref, request)
-    except Overtaken as error:
-        return _overtaken(sent, error, request.note)
+    except WriteConflict as error:
+        return _show_write_conflict(sent, error, request.note)
     if shared.kind == Kind.QUESTION:
         return go_to(own_address(field(fields, "back")) or f"/items/{ref}")
     # An entry of a feed has become an item of its own.
     return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
 
 
-def _overtaken(sent: web.Request, error: Overtaken, text: str) -> web.StreamResponse:
+def _show_write_conflict(sent: web.Request, error: WriteConflict, text: str) -> web.StreamResponse:
     """Give back the words of a refused share or verdict. They are no comment, so no button sends them."""
     if not text:
         raise error
@@ -183,8 +183,8 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         if not wanted.text:
             raise
         return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
-    except Overtaken as error:
-        return _overtaken(request, error, wanted.text)
+    except WriteConflict as error:
+        return _show_write_conflict(request, error, wanted.text)
     return face.saved(request, f"/items/{written.item}", written.warnings if wanted.reply_to else ())
 
 

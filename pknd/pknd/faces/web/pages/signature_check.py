@@ -9,7 +9,7 @@ from aiohttp import web
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, READ, tally
 from pkn_protocol.sign_offs.file_kinds import START_BYTES, is_proof, is_table
-from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, Proven, check_proof
+from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, Proven, check_proof
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.large_files import sent_file
 from pknd.faces.web.face import FACE, Face
@@ -44,7 +44,7 @@ async def _check(request: web.Request) -> Proven:
     chunks, size = [], 0
     async for chunk in await sent_file(request):
         chunks.append(chunk)
-        if (size := size + len(chunk)) > MOST_FILE_BYTES:
+        if (size := size + len(chunk)) > MAX_FILE_BYTES:
             raise DomainError("bad-signatures", "the file is larger than any file of signatures")
     data = await asyncio.to_thread(b"".join, chunks)
     if not is_proof(start := data[:START_BYTES]):

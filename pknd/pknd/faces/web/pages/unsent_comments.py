@@ -19,12 +19,12 @@ from pknd.library.drafts.rebasing import origin_of
 from pknd.library.drafts.service import Form
 from pknd.storage.store.private_drafts import Cause, PrivateDraft, base_text, read_base
 
-_MOST_PAGES = 32
+_MAX_CACHED_ORIGINS = 32
 _KEPT_SECONDS = 24 * 3600
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.post("/items/{item}/unsent", partial(_follow, LRUCache(_MOST_PAGES)))]
+    return [web.post("/items/{item}/unsent", partial(_follow, LRUCache(_MAX_CACHED_ORIGINS)))]
 
 
 async def _origin(face: Face, ref: str, start: str) -> str:

@@ -25,7 +25,7 @@ _LIFE = timedelta(days=800)
 _EARLIER = timedelta(days=2)
 """For a phone whose clock is behind."""
 _RENEWAL = timedelta(days=30)
-_MOST_NAMES = 32
+_MAX_NAMES = 32
 
 
 def keep_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
@@ -53,7 +53,7 @@ def keep_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - _EARLIER)
         .not_valid_after(now + _LIFE)
-        .add_extension(x509.SubjectAlternativeName(list(dict.fromkeys(names))[:_MOST_NAMES]), critical=False)
+        .add_extension(x509.SubjectAlternativeName(list(dict.fromkeys(names))[:_MAX_NAMES]), critical=False)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .sign(key, SHA256())

@@ -31,7 +31,7 @@ class NoteText:
 
 
 @value_class
-class Surroundings:
+class QuestionContext:
     """`notes` go by their item. `referrals` pass the question on for the user."""
 
     notes: dict[str, NoteText]
@@ -42,16 +42,16 @@ class Surroundings:
     """A sentence for each note that would be deleted with it."""
 
 
-async def surroundings_of(face: Face, item: ItemDetail) -> Surroundings:
+async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext:
     conversation = item.conversation
     if conversation is None:
-        return Surroundings({})
+        return QuestionContext({})
     note_ids = [comment.note.id for comment in item.comments if comment.note and comment.note.id]
     notes = await _shown(face, note_ids[:_MAX_NOTES], fetch=True)
     solved: tuple[ItemSummary, ...] = ()
     if conversation.waits:
-        solved = (await face.finding.discovering.solved_like(SolvedRequest(item.title))).items
-    return Surroundings(
+        solved = (await face.finding.expert_search.solved_like(SolvedRequest(item.title))).items
+    return QuestionContext(
         {note.item: await _note_text(face, note) for note in notes},
         tuple(await _shown(face, list(conversation.referrals), fetch=False)),
         solved,

@@ -54,7 +54,7 @@ async def _own_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetai
         found = (await final_result(face.finding.queries.query(wanted))).hits
     else:
         found = (await face.library.items.listed(ListFilter(mine=True, limit=_CANDIDATES))).items
-    return (await face.finding.discovering.sendable(found))[:_OFFERED]
+    return (await face.finding.expert_search.sendable(found))[:_OFFERED]
 
 
 async def _enclose(request: web.Request) -> web.StreamResponse:

@@ -20,7 +20,7 @@ from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import (
     DEFAULT_TIMEOUT_MS,
-    MOST_TIMEOUT_MS,
+    MAX_TIMEOUT_MS,
     Hit,
     QueryRequest,
     QueryResult,
@@ -29,7 +29,7 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
+from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import telling_tags
@@ -43,11 +43,11 @@ from pknd.storage.store.records.trees import Folder
 _HITS, _MORE_HITS, _LIVE_HITS = 20, 100, 8
 _PICTURES = 3
 """Pictures are found by their names alone, and a handbook has dozens called "logo"."""
-_MOST_FOLDERS = 200
+_MAX_FOLDERS = 200
 _Search = Callable[[QueryRequest], Awaitable[QueryResult]]
 _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
-_MOST_SHARES, _MOST_TAGS = 8, 2_000
+_MAX_COMMON_TAGS, _MAX_TAGS = 8, 2_000
 _LISTED = 30
 _DAY_MS = 24 * 3600 * 1000
 
@@ -166,7 +166,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     asking = (
         () if is_local else face.finding.queries.recipients(scope, wanted.team).likely_names(wanted.words)
     )
-    wait_ms = min(1000 * number(request.query, "wait"), MOST_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
+    wait_ms = min(1000 * number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
     is_browser = IN_PLACE in request.headers or "text/html" in request.headers.get("Accept", "")
     is_asking = bool(asking) and is_browser and "wait" not in request.query
@@ -383,10 +383,8 @@ async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     """List the folders to choose from: those at the top, and those in and above the chosen one."""
     collections, found = face.library.collections, dict[str, str]()
     teams: list[str | None] = [one for one in collections.circle_names() if wanted.team in (None, one)]
-    paths = trail(typed_path(wanted.folder or TOP))[:MOST_LEVELS]
-    asked = [
-        TreeRequest(team, folder=path, limit=_MOST_FOLDERS) for team in teams or [None] for path in paths
-    ]
+    paths = trail(typed_path(wanted.folder or TOP))[:MAX_FOLDER_DEPTH]
+    asked = [TreeRequest(team, folder=path, limit=_MAX_FOLDERS) for team in teams or [None] for path in paths]
     for level in filter(None, await collections.levels(asked)):
         found |= {one.path: one.label for one in level.children if isinstance(one, Folder)}
     found = {path: path.rpartition("/")[2] for path in paths[1:]} | found
@@ -400,17 +398,17 @@ async def _answer(face: Face, ordering: Ordering, ask: QueryRequest) -> QueryRes
 
 def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
     """What the results have in common, the most frequent first: each narrows the search."""
-    return Counter(keys).most_common(_MOST_SHARES)
+    return Counter(keys).most_common(_MAX_COMMON_TAGS)
 
 
 async def _tags(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    tags = await face.library.items.tags(author=None, limit=_MOST_TAGS)
+    tags = await face.library.items.tags(author=None, limit=_MAX_TAGS)
     return face.render(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
 
 
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    experts = await face.finding.discovering.who(WhoRequest(request.query.get("q", "")))
+    experts = await face.finding.expert_search.who(WhoRequest(request.query.get("q", "")))
     askable = face.finding.queries.recipients(Scope.LOCAL, None).askable()
     return face.render(request, "who.html", experts=experts, askable=askable, near=await face.speakers())

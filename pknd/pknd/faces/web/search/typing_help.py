@@ -66,7 +66,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
         )
     )
     experts = (
-        await services.finding.discovering.who(
+        await services.finding.expert_search.who(
             WhoRequest(words, audience=request.query.get("to"), question=True)
         )
     ).people

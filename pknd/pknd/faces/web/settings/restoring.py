@@ -14,7 +14,7 @@ from pknd.faces.web.settings.login import try_install
 from pknd.faces.web.settings.next_home import NEXT_HOME, Wanted
 
 _FORM = "/restore/{way:backup|words|computer}"
-_MOST_SECRET = 4096
+_MAX_SECRET_CHARS = 4096
 
 
 def routes() -> list[web.RouteDef]:
@@ -81,7 +81,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     face, way = request.app[FACE], request.match_info["way"]
     fields = await face.form(request)
     new_key = bool(field(fields, "new_key"))
-    wanted = Wanted(way, field(fields, "secret")[:_MOST_SECRET], new_key, await _is_used(face))
+    wanted = Wanted(way, field(fields, "secret")[:_MAX_SECRET_CHARS], new_key, await _is_used(face))
     if wanted.replaces and field(fields, "sure") != "yes":
         question = DomainError(ErrorCode.UNCONFIRMED, "pkn is in use here", "tick the box to replace it")
         return await _form(request, way, wanted, question)

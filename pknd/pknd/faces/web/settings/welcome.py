@@ -14,7 +14,7 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JoinRequest
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.invitations.message import INVITER, MOST_FILE_BYTES, TEAM, decode_file, read_claim
+from pkn_protocol.invitations.message import INVITER, MAX_FILE_BYTES, TEAM, decode_file, read_claim
 from pkn_protocol.invitations.text import is_personal
 from pkn_system import system
 from pknd.base.errors import DomainError
@@ -99,7 +99,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
         typed.setdefault("name", "")
     if isinstance(upload := fields.get("file"), web.FileField):
         with upload.file as file:
-            typed["link"] = decode_file(await asyncio.to_thread(file.read, MOST_FILE_BYTES))
+            typed["link"] = decode_file(await asyncio.to_thread(file.read, MAX_FILE_BYTES))
     link = typed.get("link", "")
     way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
     shown = await preview(request, "/connect", {"address": link}) if is_personal(link) else None

@@ -27,7 +27,7 @@ from pknd.finding.news.people import own_departure
 from pknd.social.trust.audiences import audience_label, circles_called
 
 _RECENT = 8
-_MOST_NEWS = 200
+_MAX_NEWS = 200
 """Changed pages that are read for "Since your last visit"."""
 _ACTS = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _Said = dict[str, list[str]]
@@ -81,7 +81,7 @@ async def _home(said: _Said, request: web.Request, name: str = "") -> web.Stream
     is_start = face.only_team() == circle.name
     shelf, wanted = face.library.shelf, TreeRequest(circle.name)
     since = await shelf.visit(circle.name, is_seen=is_read(request))
-    news = since and await recent_lines(face, wanted, limit=_MOST_NEWS, since=since)
+    news = since and await recent_lines(face, wanted, limit=_MAX_NEWS, since=since)
     questions = await first_questions(face, None if is_start else circle.name)
     return face.render(
         request,

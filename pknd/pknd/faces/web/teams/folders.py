@@ -24,7 +24,7 @@ from pknd.library.reading.folders import NAME_CHARS
 
 _WAIT_SECONDS = 0.5
 """A small folder is done by then, and needs no view of its progress."""
-_MOST_RUNS = 16
+_MAX_RUNS = 16
 End = Callable[[web.Request, Sequence[UnmovedItem]], Awaitable[web.StreamResponse]]
 
 
@@ -49,7 +49,7 @@ _RUNS: web.AppKey[LRUCache[str, tuple[Run, asyncio.Task[None]]]] = web.AppKey("f
 
 
 async def keep_runs(app: web.Application) -> AsyncIterator[None]:
-    app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MOST_RUNS)
+    app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MAX_RUNS)
     yield
     await app[_TASKS].stop(grace=CLOSE_SECONDS, patience=CLOSE_SECONDS)
 

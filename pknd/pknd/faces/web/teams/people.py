@@ -17,7 +17,7 @@ from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_lines
 
-_MOST_STRANGERS = 20
+_MAX_STRANGERS = 20
 _KNOWN_TAGS, _RECENT = 5, 6
 _NEWEST, _FRIENDS = 6, 12
 
@@ -45,10 +45,10 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
     ]
     strangers = [one for one in near.people if one not in known and (one.items or one.online)]
     strangers.sort(key=lambda one: (not (one.former_circles or one.met_in), not one.online, -one.items))
-    shown = [*known, *strangers[:_MOST_STRANGERS]]
+    shown = [*known, *strangers[:_MAX_STRANGERS]]
     tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
     people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]
-    left = max(len(strangers) - _MOST_STRANGERS, 0)
+    left = max(len(strangers) - _MAX_STRANGERS, 0)
     friends = [one for one in known if one.trust is Trust.TRUSTED and one.items]
     friends = sorted(friends, key=lambda one: -(one.last_seen or 0))[:_FRIENDS]
     return face.render(

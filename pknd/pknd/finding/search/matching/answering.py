@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import is_enclosure, is_kept
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 def is_enclosed(record: Record) -> bool:
@@ -26,7 +26,7 @@ def shows_knowledge(record: Record) -> bool:
     return record.kind != "question" and not is_enclosed(record) and not is_kept(record)
 
 
-def is_solved(db: sqlite3.Connection, held: Held, view: PeopleView) -> bool:
+def is_solved(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> bool:
     """Tell whether an item is a solved question. A stranger's does not count, since he could mark any."""
     record = held.record
     is_known = record.author in view.neighbours or record.audience in view.circles

@@ -14,10 +14,10 @@ from dataclasses import fields, replace
 from itertools import islice
 from typing import TypeAlias, cast
 
-from pkn_protocol.control.query import MOST_FOUND_COMMENTS, FoundComment, Mark
+from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment, Mark
 from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.quotes import own_words
@@ -40,16 +40,16 @@ from pknd.library.remarks.views import comments_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter, Held, filter_clauses, get_row
+from pknd.storage.store.records.lookup import Filter, StoredRecord, filter_clauses, get_row
 from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
-_MOST_LOOKED_UP = 1000
+_MAX_COMMENT_LOOKUPS = 1000
 """Maximum number of matching comments to look up one by one. Strangers can write more than that. It is then
 quicker to scan all comments by people within the horizon."""
-_MOST_TERMS = 64
+_MAX_TERMS = 64
 """Comments are not searched for a query with more terms. No comment has them all, and each costs a lookup."""
-_MOST_ITEMS = 100
+_MAX_ITEMS = 100
 """Maximum number of items that comments add or rank higher. The best are taken."""
 _SHOWN = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
@@ -93,14 +93,14 @@ def with_commented(
 
     Return the new hits, and each item's comments that have a query word (quoted phrases are not checked).
     """
-    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MOST_TERMS else None
+    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_TERMS else None
     if not scores:
         return list(hits), {}
     found = _found_comments(db, scores, wanted.now, view, rank_weights)
     by_id = {hit.held.record.id: hit for hit in hits}
     colleagues, reasons = view.colleagues, Reasons(query)
     ratings = Ratings(db, view.distances, view.weights, wanted.now, colleagues)
-    for item, best in islice(_bringing_up(found, hits), _MOST_ITEMS):
+    for item, best in islice(_bringing_up(found, hits), _MAX_ITEMS):
         held = _shown_head(db, item, wanted)
         if held is None or (comment := _comment(db, best, query)) is None:
             continue
@@ -140,7 +140,7 @@ def _found_comments(
     for rowid, by, item, time, expires, audience in _rows(db, scores, view):
         author = AuthorId(by)
         distance = view.distance(author, audience)
-        if distance is None or time > now + MOST_AHEAD_MS or (expires is not None and expires <= now):
+        if distance is None or time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
             continue
         share = comment_share(distance, view.weights.get(author), rank_weights)
         score, whole = scores[rowid].score * share, scores[rowid].whole
@@ -173,13 +173,13 @@ def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[C
 
 
 def _rows(db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView) -> Iterator[_Row]:
-    if len(scores) <= _MOST_LOOKED_UP:
+    if len(scores) <= _MAX_COMMENT_LOOKUPS:
         return cast(Iterator[_Row], select_in(db, f"{_SHOWN} rowid IN", list(scores)))
     rows = cast(Iterator[_Row], select_in(db, f"{_SHOWN} author IN", list(view.neighbours | view.former)))
     return (row for row in rows if row[0] in scores)
 
 
-def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> Held | None:
+def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> StoredRecord | None:
     """Return the newest version of an item that may be shown and passes the filter `wanted`."""
     clause, values = filter_clauses(wanted)
     row = db.execute(
@@ -189,7 +189,7 @@ def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> Held | Non
     return None if row is None else get_row(db, row[0])
 
 
-def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held | None:
+def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> StoredRecord | None:
     """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
     held = get_row(db, one.rowid)
     if held is None or not isinstance(held.record.body, Comment):
@@ -200,7 +200,7 @@ def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held |
 
 
 def _is_excluded(
-    db: sqlite3.Connection, index: IndexReader, held: Held, query: Query, text_of: TextOf
+    db: sqlite3.Connection, index: IndexReader, held: StoredRecord, query: Query, text_of: TextOf
 ) -> bool:
     """Tell whether the item itself has a word or phrase that the query excludes."""
     item = held.record.body
@@ -215,7 +215,7 @@ def _is_excluded(
 
 def shown_comments(
     db: sqlite3.Connection,
-    held: Held,
+    held: StoredRecord,
     found: Sequence[ScoredComment],
     query: Query,
     statistics: Statistics,
@@ -223,7 +223,7 @@ def shown_comments(
 ) -> tuple[FoundComment, ...]:
     """Return the best matching comments to show below a hit, each with its matching passage."""
     matching = (comment for one in found if (comment := _comment(db, one, query)) is not None)
-    best = list(islice(matching, MOST_FOUND_COMMENTS))
+    best = list(islice(matching, MAX_FOUND_COMMENTS))
     if not best:
         return ()
     item = held.record.body

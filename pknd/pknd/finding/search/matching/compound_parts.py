@@ -7,7 +7,7 @@ import sqlite3
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
 
-from pkn_protocol.search.names import MOST_WORDS
+from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.text.inflection import spelt_stems, word_stems
 from pkn_protocol.text.languages import primary
@@ -23,10 +23,10 @@ from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
 _LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
-_LEAST_PART, _LEAST_STEM = 3, 5
+_MIN_PART_CHARS, _MIN_STEM_CHARS = 3, 5
 """A shorter stem stands in too many other words, as `reis` of Reise does in Einkaufspreis."""
 _ENDING = re.compile("[aeo]?[nrst]?")
-_MOST_COMPOUNDS = 40
+_MAX_COMPOUNDS = 40
 """Of one word, the shortest first."""
 _STALE_CHANGES = 32
 _MAX_EXAMINED = 2000
@@ -49,13 +49,15 @@ class CompoundParts:
             return None
         free = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
         # A word of many texts weighs too little, and a long question has other words.
-        common = max(limit, index.totals().documents // 4) if len(free) <= MOST_WORDS else 1
-        free = [term for term in free if max(map(len, map(index.list_of, term.stems))) < common][:MOST_WORDS]
+        common = max(limit, index.totals().documents // 4) if len(free) <= MAX_QUERY_WORDS else 1
+        free = [term for term in free if max(map(len, map(index.list_of, term.stems))) < common][
+            :MAX_QUERY_WORDS
+        ]
         if not free or len(index.with_all(term.stems for term in query.telling)) >= limit:
             return None
         listed, wider = index.own_words() or self._long_words(db), query
         for term in free:
-            words = [*islice(_compounds(listed, term.word, spoken, index), _MOST_COMPOUNDS)]
+            words = [*islice(_compounds(listed, term.word, spoken, index), _MAX_COMPOUNDS)]
             if stems := index.held(stems_of_words(words, spoken) - term.stems):
                 docs = index.documents(stems).tolist()
                 if len(in_other_languages(db, docs, spoken)) < len(docs):
@@ -67,12 +69,12 @@ class CompoundParts:
         slot: Slot[str] = self._words.slot(
             None, stamp=-(changes(db) // _STALE_CHANGES) if has_unread(db) else changes(db)
         )
-        return slot.value or slot.keep(long_words(db, 2 * _LEAST_PART))
+        return slot.value or slot.keep(long_words(db, 2 * _MIN_PART_CHARS))
 
 
 def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
-    stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _LEAST_STEM}
-    parts = {*stems, listed_form(word)} if len(word) >= _LEAST_PART else set()
+    stems = {stem for lang in langs for stem in spelt_stems(word, lang) if len(stem) >= _MIN_STEM_CHARS}
+    parts = {*stems, listed_form(word)} if len(word) >= _MIN_PART_CHARS else set()
     rests: dict[str, str] = {}
     for part in parts:
         end = 0
@@ -80,11 +82,11 @@ def _compounds(listed: str, word: str, langs: Collection[str], index: IndexReade
             end = listed.index("\n", at)
             before, after = listed[listed.rindex("\n", 0, at) + 1 : at], listed[at + len(part) : end]
             others = [one for one in (before, "" if _ENDING.fullmatch(after) else after) if one]
-            if min(map(len, others), default=0) < _LEAST_PART:
+            if min(map(len, others), default=0) < _MIN_PART_CHARS:
                 continue
             # Three letters occur by chance, so the rest must be a word.
-            if len(part) > _LEAST_PART or len(others) == 1:
-                rests[before + part + after] = "" if len(part) > _LEAST_PART else others[0]
+            if len(part) > _MIN_PART_CHARS or len(others) == 1:
+                rests[before + part + after] = "" if len(part) > _MIN_PART_CHARS else others[0]
     for compound in islice(index.present(sorted(sorted(rests), key=len)), _MAX_EXAMINED):
         if not rests[compound] or index.held(word_stems(rests[compound], langs)):
             yield compound

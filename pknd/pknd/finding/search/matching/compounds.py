@@ -12,7 +12,7 @@ import numpy as np
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import full_text_score
-from pkn_protocol.search.names import MOST_WORDS, names_of
+from pkn_protocol.search.names import MAX_QUERY_WORDS, names_of
 from pkn_protocol.search.query import Query, Term, stop_languages
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import UNSPACED
@@ -28,14 +28,14 @@ from pknd.storage.store.index.term_vectors import vector_of, with_stems_in_a_row
 from pknd.storage.store.index.vocabulary import stems_of_words
 from pknd.storage.store.records.lookup import get_row
 
-_MOST_PAIRS = 32
-_LEAST_PART = 3
-_MOST_CHARS = 32
-_MOST_EXAMINED = 1000
+_MAX_PAIRED_WORDS = 32
+_MIN_PART_CHARS = 3
+_MAX_WORD_CHARS = 32
+_MAX_EXAMINED_TEXTS = 1000
 """Maximum number of texts with both parts of a compound, newest first, to check for adjacent parts."""
-_MOST_FOUND = 40
+_MAX_FOUND_TEXTS = 40
 _WITH_PARTICLE = re.compile("([a-z]{3,12})(in|on|up|out|off|down|over)s?")
-_MOST_READ, _MOST_READ_CHARS = 60, 300_000
+_MAX_READ_TEXTS, _MAX_READ_CHARS = 60, 300_000
 """Limits on the newest texts read to find a verb's particle ("log in"). The index omits it as a stop word."""
 
 
@@ -44,8 +44,8 @@ def joined(index: IndexReader, query: Query, langs: Collection[str]) -> Query:
     free = {term.word for term in query.unquoted}
     pairs = {
         (one, other): word_stems(one + other, langs)
-        for one, other in pairwise(plain_words(query.text)[:_MOST_PAIRS])
-        if len(one) + len(other) > _LEAST_PART
+        for one, other in pairwise(plain_words(query.text)[:_MAX_PAIRED_WORDS])
+        if len(one) + len(other) > _MIN_PART_CHARS
         and (one != "a" and len(other) > 1 and _is_spelt(one + other))
         and all(word in free or stop_languages(word) for word in (one, other))
         and not (stop_languages(one) and stop_languages(other))
@@ -84,11 +84,13 @@ def parted(
 
     In a long query, only the `unknown` words are tried, which are those that the index lacks.
     """
-    words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
+    words = [
+        term.word for term in query.unquoted if len(query.terms) <= MAX_QUERY_WORDS or term.word in unknown
+    ]
     starts = [
         (word, at, word_stems(word[:at], langs))
         for word in dict.fromkeys(filter(_is_spelt, words))
-        for at in range(_LEAST_PART, len(word) - _LEAST_PART + 1)
+        for at in range(_MIN_PART_CHARS, len(word) - _MIN_PART_CHARS + 1)
     ]
     held = index.held(stem for *_, first in starts for stem in first)
     # Few beginnings are words, so most rests need no look-up.
@@ -98,7 +100,9 @@ def parted(
     for word, first, second in cuts:
         for one, other in product(first & held, second & held):
             both = np.intersect1d(index.documents([one]), index.documents([other]), assume_unique=True)
-            docs = with_stems_in_a_row(db, both[-_MOST_EXAMINED:].tolist(), (one, other), most=_MOST_FOUND)
+            docs = with_stems_in_a_row(
+                db, both[-_MAX_EXAMINED_TEXTS:].tolist(), (one, other), most=_MAX_FOUND_TEXTS
+            )
             if docs:
                 found.append(Parted(word, (one, other), tuple(docs)))
     return found
@@ -111,13 +115,13 @@ def _with_particle(db: sqlite3.Connection, index: IndexReader, word: str, text_o
         return None
     written = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
     docs, chars = [], 0
-    for doc in reversed(index.documents(stems)[-_MOST_READ:].tolist()):
+    for doc in reversed(index.documents(stems)[-_MAX_READ_TEXTS:].tolist()):
         held = get_row(db, doc)
         if held is not None and isinstance(item := held.record.body, Item):
             text = text_of(db, held) or ""
             if written.search(item.title) or written.search(text):
                 docs.append(doc)
-            if (chars := chars + len(text)) >= _MOST_READ_CHARS:
+            if (chars := chars + len(text)) >= _MAX_READ_CHARS:
                 break
     return Parted(word, tuple(stems), tuple(docs), written) if docs else None
 
@@ -183,4 +187,4 @@ def with_parts(query: Query, words: Sequence[Parted], statistics: Statistics) ->
 
 
 def _is_spelt(word: str) -> bool:
-    return len(word) <= _MOST_CHARS and word.isalpha() and UNSPACED.search(word) is None
+    return len(word) <= _MAX_WORD_CHARS and word.isalpha() and UNSPACED.search(word) is None

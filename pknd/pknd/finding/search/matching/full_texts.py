@@ -23,13 +23,13 @@ from pknd.finding.search.matching.texts import TextOf
 from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
-MOST_READ = 20
+MAX_RESCORED_HITS = 20
 """Number of top matches to rescore. On two test collections, 40 and 100 gave the same top ten."""
-MOST_TEXT_BYTES = 64 * 1024
+MAX_TEXT_BYTES = 64 * 1024
 """Size of the largest text that is rescored. Reading it takes a few milliseconds."""
-MOST_BYTES = 512 * 1024
+MAX_TOTAL_BYTES = 512 * 1024
 """Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
 
 
@@ -47,14 +47,14 @@ def scored_by_texts(
 
     `doubted` are authors caught publishing a false sketch. Their items are not rescored.
     """
-    left, vectors = MOST_BYTES, dict[int, TermVector]()
-    for place, hit in enumerate(hits[:MOST_READ]):
+    left, vectors = MAX_TOTAL_BYTES, dict[int, TermVector]()
+    for place, hit in enumerate(hits[:MAX_RESCORED_HITS]):
         record, item = hit.held.record, body_of(hit.held.record)
         # The note of a bookmark is only a part of what it is found by.
         size = (
             0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
         )
-        if 0 < size <= min(left, MOST_TEXT_BYTES) and (vector := vector_here(db, hit.held, item, text_of)):
+        if 0 < size <= min(left, MAX_TEXT_BYTES) and (vector := vector_here(db, hit.held, item, text_of)):
             left -= size
             vectors[place] = vector
     found = list(hits)
@@ -65,7 +65,7 @@ def scored_by_texts(
     return found
 
 
-def vector_here(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
+def vector_here(db: sqlite3.Connection, held: StoredRecord, item: Item, text_of: TextOf) -> TermVector | None:
     """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
     if item.payload is None or not is_text(item.payload):
         return None

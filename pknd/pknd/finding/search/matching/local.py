@@ -13,7 +13,7 @@ from types import MappingProxyType
 from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.names import MOST_WORDS
+from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics, believed_mean
@@ -34,8 +34,8 @@ from pknd.storage.store.records.lookup import (
     COLUMNS,
     ITEM_KIND_LIST,
     Filter,
-    Held,
     Row,
+    StoredRecord,
     filter_clauses,
     held_of_row,
 )
@@ -46,7 +46,7 @@ NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING = 1e-9
 _SPARE_PASSERS_BY = 20
 """Further matches of passers-by that are ranked. Then the search goes on among known people alone."""
-_MOST_TEXTS = 1000
+_MAX_TEXTS_READ = 1000
 """Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
 
 
@@ -58,7 +58,7 @@ class LocalHit:
     `rank` includes trust, age and ratings for the user's own query, but not for a peer's.
     """
 
-    held: Held
+    held: StoredRecord
     text_score: float
     confirmed: bool
     rank: Rank
@@ -108,7 +108,7 @@ def _statistics(
         found = [index.frequency(term.stems, public_only=public_only) for term in query.terms]
     else:
         found = [left_out.frequency(term.stems, index, public_only=public_only) for term in query.terms]
-    if len(query.terms) > MOST_WORDS:
+    if len(query.terms) > MAX_QUERY_WORDS:
         # A single letter in a long question is mostly somebody's initial, and no name such as C: how it is
         # written says nothing.
         places = [place for place, term in enumerate(query.terms) if term.stems == term.local]
@@ -271,7 +271,7 @@ def rank_of(
     )
 
 
-def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, int]) -> bool:
+def is_claim(db: sqlite3.Connection, held: StoredRecord, distances: Mapping[AuthorId, int]) -> bool:
     """Tell whether an item may be spam: a stranger's sketch lists many words, with no local text to check.
 
     Always False for a user who trusts nobody, since all other authors are strangers to that user.
@@ -285,7 +285,7 @@ def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, in
     )
 
 
-def is_withheld(db: sqlite3.Connection, held: Held, withheld: Mapping[int, Cid]) -> bool:
+def is_withheld(db: sqlite3.Connection, held: StoredRecord, withheld: Mapping[int, Cid]) -> bool:
     """Tell whether an item's text is still missing after its author failed to supply it.
 
     `withheld` maps the row numbers of such items to their ids. The id is checked too, as rows are reused.
@@ -331,7 +331,9 @@ def _matches(
             confirmed = True
             if needs_text:
                 texts_read += 1
-                verdict = stored_verdict(db, held, query, text_of if texts_read <= _MOST_TEXTS else no_text)
+                verdict = stored_verdict(
+                    db, held, query, text_of if texts_read <= _MAX_TEXTS_READ else no_text
+                )
                 if verdict is False:
                     continue
                 confirmed = verdict is True

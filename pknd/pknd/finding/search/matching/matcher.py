@@ -22,10 +22,10 @@ from pknd.finding.search.matching.leads import WithoutLeads
 from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, local_query, statistics_of
 from pknd.finding.search.matching.originals import without_originals
 from pknd.finding.search.matching.outsiders import Outsiders
+from pknd.finding.search.matching.query_parsing import ParsedQuery, understand
 from pknd.finding.search.matching.strangers import LeftOut, Strangers
 from pknd.finding.search.matching.texts import TextOf
 from pknd.finding.search.matching.typed_order import TypedOrder
-from pknd.finding.search.matching.understanding import Understood, understand
 from pknd.finding.search.matching.whole_codes import with_whole_codes
 from pknd.finding.search.presenting.item_passages import passages_for
 from pknd.social.trust.view import PeopleView
@@ -33,7 +33,7 @@ from pknd.storage.config.settings import Config
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.restricted import ExtendedIndex, RestrictedIndex, Subset
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import Question
@@ -74,7 +74,7 @@ class Matcher:
 
     def interpret(
         self, words: str, wanted: Filter, limit: int, *, as_typed: bool, is_remote: bool = False
-    ) -> Understood:
+    ) -> ParsedQuery:
         """Parse and expand the typed words by this index. Raises BadQuery."""
         langs = {*self.index.languages(), self.default_lang}
         # Filters may leave few of the texts that have the whole words.
@@ -94,7 +94,7 @@ class Matcher:
 
     def match(
         self,
-        understood: Understood,
+        parsed_query: ParsedQuery,
         wanted: Filter,
         limit: int,
         *,
@@ -103,10 +103,10 @@ class Matcher:
         question: Question | None = None,
     ) -> Matched:
         """Find at least the best `limit` items. `question` is the embedding for a search by meaning."""
-        db, text_of, query = self.db, self.text_of, understood.query
+        db, text_of, query = self.db, self.text_of, parsed_query.query
         by_words = partial(
             Matcher._by_words,
-            understood=understood,
+            parsed_query=parsed_query,
             wanted=wanted,
             limit=limit,
             rescore=rescore,
@@ -135,10 +135,10 @@ class Matcher:
         return replace(found, hits=hits)
 
     def _by_words(
-        self, understood: Understood, wanted: Filter, limit: int, *, rescore: bool, in_comments: bool
+        self, parsed_query: ParsedQuery, wanted: Filter, limit: int, *, rescore: bool, in_comments: bool
     ) -> Matched:
         """Match by words alone. The hits are in no order."""
-        db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, understood.query
+        db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, parsed_query.query
         wanted = replace(wanted, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.left_out)
         doubted = view.doubted if view else frozenset()
@@ -148,8 +148,8 @@ class Matcher:
         comments: CommentsFound = {}
         if rescore:
             hits = scored_by_texts(db, hits, query, statistics, text_of=text_of, doubted=doubted, index=index)
-        hits = with_parted(db, hits, understood.parted, query, statistics, ranked)
-        if wider := understood.wider:
+        hits = with_parted(db, hits, parsed_query.parted, query, statistics, ranked)
+        if wider := parsed_query.wider:
             compounded = by_parts(db, index, hits, query, wider, ranked, text_of=text_of, limit=limit)
             hits = [*({hit.held.rowid: hit for hit in hits} | compounded).values()]
         hits = TypedOrder(query, statistics).applied(db, index, hits, text_of, ranked_for)
@@ -249,22 +249,22 @@ class Matchers:
 
 def matching_passages(
     db: sqlite3.Connection,
-    items: Sequence[Held],
-    understood: Understood,
+    items: Sequence[StoredRecord],
+    parsed_query: ParsedQuery,
     statistics: Statistics,
     compounded: Collection[int],
     text_of: TextOf,
     question: Question | None = None,
 ) -> dict[Cid, Passage | None]:
     """Pick each item's passage, by the form in which it has the query's words."""
-    by_form = defaultdict[tuple[bool, tuple[Parted, ...]], list[Held]](list)
+    by_form = defaultdict[tuple[bool, tuple[Parted, ...]], list[StoredRecord]](list)
     for held in items:
-        parted = tuple(word for word in understood.parted if held.rowid in word.docs)
+        parted = tuple(word for word in parsed_query.parted if held.rowid in word.docs)
         by_form[held.rowid in compounded, parted].append(held)
     found = {}
     for (is_part, parted), alike in by_form.items():
-        wider = understood.wider if is_part else None
-        query, counts = with_parts(wider or understood.query, parted, statistics)
+        wider = parsed_query.wider if is_part else None
+        query, counts = with_parts(wider or parsed_query.query, parted, statistics)
         for held, passage in zip(alike, passages_for(db, alike, query, counts, text_of), strict=True):
             found[held.record.id] = (
                 question.passage(db, held, query, passage, text_of) if question else passage

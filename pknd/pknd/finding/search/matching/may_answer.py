@@ -35,12 +35,12 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Words
 from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.records.lookup import Filter, Held, held_of_row
+from pknd.storage.store.records.lookup import Filter, StoredRecord, held_of_row
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import Question
 
-_MOST_MATCHES = 1_000
+_MAX_MATCHES = 1_000
 """Matches examined for one question. A note further down shares only common words with it."""
 _MAX_COMPARED = 64
 """Best matches by words whose vectors are read, beside the nearest vectors."""
@@ -64,7 +64,7 @@ def answering_notes(
     title: str,
     lang: str,
     wanted: Filter,
-    counts: Callable[[Held], bool],
+    counts: Callable[[StoredRecord], bool],
     meaning: Question | None = None,
 ) -> list[LocalHit]:
     """List the notes that may answer the question `title`, the best first, among those that count.
@@ -76,7 +76,7 @@ def answering_notes(
         return []
     matches = Matches(db, asked.query, asked.statistics, index, plain=True)
     weight = sum(asked.statistics.weights())
-    best = takewhile(lambda match: match[1] >= MIN_RELEVANCE * weight, islice(matches, _MOST_MATCHES))
+    best = takewhile(lambda match: match[1] >= MIN_RELEVANCE * weight, islice(matches, _MAX_MATCHES))
     relevances = {doc: score / weight for doc, score in best}
     by_words = _scores_by_words(index, asked, relevances)
     cosines = meaning.cosines(db, [*by_words, *islice(relevances, _MAX_COMPARED)]) if meaning else {}
@@ -93,7 +93,7 @@ def answering_notes(
         )
         return near_best(notes, threshold.share_of_best)
 
-    def rule_for(note: Held) -> Threshold:
+    def rule_for(note: StoredRecord) -> Threshold:
         is_english = analysed_as(body_of(note.record)) == SUGGESTION_LANGUAGE
         return BY_MEANING if is_english and note.rowid in cosines else BY_WORDS
 
@@ -102,7 +102,7 @@ def answering_notes(
 
 def solved_like(
     db: sqlite3.Connection, index: IndexReader, title: str, lang: str, now: int, view: PeopleView
-) -> list[Held]:
+) -> list[StoredRecord]:
     """List the solved questions that have most of the words of the question `title`, the best first."""
     asked = _parse(db, index, title, lang)
     if asked is None:
@@ -159,7 +159,7 @@ def _scores_by_words(index: IndexReader, asked: _Asked, relevances: Mapping[int,
 
 def _reaching(
     db: sqlite3.Connection, scores: Mapping[int, float], minimum: float, wanted: Filter
-) -> Iterator[tuple[Held, float]]:
+) -> Iterator[tuple[StoredRecord, float]]:
     """Yield the items that reach a score and pass a filter, the best first."""
     for doc in sorted(scores, key=lambda doc: (-scores[doc], doc)):
         if scores[doc] < minimum:

@@ -11,7 +11,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank, Weights, as_passer_by, as_supplied
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, is_introduced, items_by_author
+from pknd.storage.store.records.lookup import StoredRecord, is_introduced, items_by_author
 from pknd.storage.store.records.supplied import copy_of
 
 
@@ -23,7 +23,7 @@ class Outsiders:
     with_leads: bool = True
     """A partner stands behind a lead's items, as only in a query."""
 
-    def ranked(self, rank: Rank, held: Held, supplier: AuthorId | None = None) -> Rank:
+    def ranked(self, rank: Rank, held: StoredRecord, supplier: AuthorId | None = None) -> Rank:
         """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
         record, view = held.record, self.view
         if record.author in view.steps or record.audience in view.circles:

@@ -15,14 +15,14 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.moments import moment_of
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.filters import TypedFilters, split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
-from pknd.finding.search.matching.understanding import Understood
+from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.presenting.hints import typed_filters
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.publishing.typed_folders import checked_folder
@@ -37,7 +37,7 @@ from pknd.storage.store.records.retract import retraction_against, retraction_of
 
 def interpret_request(
     matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
-) -> tuple[Understood, Filter]:
+) -> tuple[ParsedQuery, Filter]:
     """Read the words and the filters of the user's query. Raises DomainError."""
     typed = TypedFilters()
     try:
@@ -130,7 +130,7 @@ def admits(wanted: Filter, record: Record) -> bool:
         and (wanted.since is None or record.time >= wanted.since)
         and (wanted.dated_from is None or _own_day(record) >= wanted.dated_from)
         and (wanted.dated_until is None or _own_day(record)[: len(wanted.dated_until)] <= wanted.dated_until)
-        and record.time <= wanted.now + MOST_AHEAD_MS
+        and record.time <= wanted.now + MAX_AHEAD_MS
         and (record.expires is None or record.expires > wanted.now)
         and all(
             any(have == t or have.startswith(t + "/") for have in tags)

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import TypeAlias, cast
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues
@@ -17,11 +17,11 @@ from pknd.storage.store.rows import select_in
 _Given: TypeAlias = tuple[bytes, int]
 """Author and value of a rating."""
 _Row: TypeAlias = tuple[bytes, bytes, int, int, int | None]
-_MOST_ABOUT = 50
+_MAX_RATINGS_PER_ITEM = 50
 """Number of ratings of one item that are always read directly. Strangers can add more. For such items, a
 query reads in total as many ratings as the user has known people. That costs about as much as loading all
 ratings by those people, which the query then does, once."""
-_MOST_LISTED = 2000
+_MAX_SCANNED_RATINGS = 2000
 """Maximum number of ratings that a query scans to learn which documents are rated."""
 
 
@@ -44,7 +44,7 @@ class Ratings:
         self._weights = {**weights, **{author: 1.0 for author, far in distances.items() if far == 0}}
         self._colleagues = colleagues
         self._near = set(self._weights).union(*colleagues.values())
-        self._when = {"now": now, "latest": now + MOST_AHEAD_MS}
+        self._when = {"now": now, "latest": now + MAX_AHEAD_MS}
         raters = db.execute("SELECT DISTINCT author FROM rating") if self._near else ()
         self._raters = [author for (author,) in raters if author in self._near]
         self.are_any = bool(self._raters)
@@ -95,15 +95,18 @@ class Ratings:
         return {cast(int, doc) for doc, item in rows if item in self._rated}
 
     def _list(self) -> bool:
-        """Collect the ids of the rated items. Return False if there are more than `_MOST_LISTED` ratings."""
+        """Collect the ids of the rated items.
+
+        Return False if there are more than `_MAX_SCANNED_RATINGS` ratings.
+        """
         said = 0
         for author in self._raters:
             rows = self._db.execute(
                 "SELECT item FROM rating WHERE author = ? LIMIT ?",
-                (author, _MOST_LISTED + 1 - said),
+                (author, _MAX_SCANNED_RATINGS + 1 - said),
             ).fetchall()
             said += len(rows)
-            if said > _MOST_LISTED:
+            if said > _MAX_SCANNED_RATINGS:
                 return False
             self._rated.update(item for (item,) in rows)
         return True
@@ -111,13 +114,13 @@ class Ratings:
     def _about(self, item: Cid) -> Iterable[_Given]:
         if self._by_near is not None:
             return self._by_near.get(item, ())
-        most = max(_MOST_ABOUT, self._left)
+        most = max(_MAX_RATINGS_PER_ITEM, self._left)
         [said] = self._db.execute(
             "SELECT count(*) FROM (SELECT 1 FROM rating WHERE item = ? LIMIT ?)", (item, most + 1)
         ).fetchone()
         if said > most:
             return self._of_near().get(item, ())
-        if said > _MOST_ABOUT:
+        if said > _MAX_RATINGS_PER_ITEM:
             self._left -= said
         return self._db.execute(
             f"SELECT author, value FROM rating WHERE item = :item AND {COUNTS}",  # noqa: S608

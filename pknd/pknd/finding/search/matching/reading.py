@@ -19,7 +19,7 @@ from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.threads import background_threads
-from pknd.finding.search.matching.unread_documents import Change, Unread, apply, changes_of, unread
+from pknd.finding.search.matching.unread_documents import Change, PendingDocument, apply, changes_of, unread
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import Problem
 from pknd.library.contents.parts import part_reader
@@ -130,14 +130,14 @@ class TextReader:
         finally:
             threads.shutdown(wait=False, cancel_futures=True)
 
-    def _unread(self) -> list[Unread]:
+    def _unread(self) -> list[PendingDocument]:
         store = self._env.store
         return store.read_now(lambda db: unread(db, store.files, self._slow))
 
-    def _changes(self, found: Sequence[Unread]) -> list[Change]:
+    def _changes(self, found: Sequence[PendingDocument]) -> list[Change]:
         return changes_of([self._extracted(one) for one in found])
 
-    def _extracted(self, one: Unread) -> Unread:
+    def _extracted(self, one: PendingDocument) -> PendingDocument:
         payload, kind = one.file, document_of(one.record)
         if payload is None or kind is None:
             return one

@@ -13,15 +13,20 @@ from pkn_protocol.text.forms import umlauts
 from pkn_protocol.text.inflection import spelt_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
-from pknd.finding.search.matching.exact_places import Sought, is_in_passages, is_indexed_as, paragraphs_of
+from pknd.finding.search.matching.exact_places import (
+    ExactPattern,
+    is_in_passages,
+    is_indexed_as,
+    paragraphs_of,
+)
 from pknd.finding.search.matching.texts import PartialText, ScannedPages, TextOf, indexed_item, whole_text
 from pknd.storage.store.index.term_vectors import vector_and_passages
 from pknd.storage.store.index.vocabulary import has_letters
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
-_LEAST_ROOT_CHARS = 3
-_MOST_OTHER_ROOTS = 4
-_MOST_REFUTED = 200
+_MIN_ROOT_CHARS = 3
+_MAX_OTHER_ROOTS = 4
+_MAX_FALSE_MATCHES = 200
 """Texts that one query reads in vain. Further matches must have a word in their word lists."""
 
 
@@ -35,7 +40,7 @@ class Reasons:
         self._stems: dict[str, set[str]] = {}
         self._refuted = 0
 
-    def admit(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> bool:
+    def admit(self, db: sqlite3.Connection, held: StoredRecord, text_of: TextOf) -> bool:
         """Tell whether an item has a reason to match. One whose text is missing may have."""
         # Related items are found by stems alone.
         if "" in self._words:
@@ -45,7 +50,7 @@ class Reasons:
         title = item.title.lower()
         if any(root in title for root in roots) or has_letters(db, held.rowid, roots):
             return True
-        if self._refuted >= _MOST_REFUTED:
+        if self._refuted >= _MAX_FALSE_MATCHES:
             return False
         text = text_of(db, held)
         if text is None and (
@@ -58,7 +63,7 @@ class Reasons:
         self._refuted += not is_found
         return is_found
 
-    def _is_in_item(self, db: sqlite3.Connection, held: Held, text: str) -> bool:
+    def _is_in_item(self, db: sqlite3.Connection, held: StoredRecord, text: str) -> bool:
         item = indexed_item(db, held)
         lang, passages = analysed_as(item), None
         if stored := vector_and_passages(db, held):
@@ -71,8 +76,8 @@ class Reasons:
             return True
         passages = paragraphs_of(text) if passages is None else passages
         names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
-        sought = Sought((), b"", partial(self.are_in, lang=lang))
-        return any(is_in_passages(sought, item, [passage]) for passage in (names, *passages))
+        pattern = ExactPattern((), b"", partial(self.are_in, lang=lang))
+        return any(is_in_passages(pattern, item, [passage]) for passage in (names, *passages))
 
     def are_in(self, text: str, lang: str) -> bool:
         """Tell whether a text has a word of the query, or another form of one."""
@@ -97,7 +102,7 @@ class Reasons:
     def _roots_in(self, lang: str) -> set[str]:
         """Return letters that nearly all forms of the words have: `boundar` of boundary and boundaries."""
         if lang not in self._roots:
-            words = self._words.union(self._query.other_words[:_MOST_OTHER_ROOTS])
+            words = self._words.union(self._query.other_words[:_MAX_OTHER_ROOTS])
             stems = (
                 stem.removesuffix("i")
                 for word in words
@@ -107,5 +112,5 @@ class Reasons:
             pairs = (
                 word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)
             )
-            self._roots[lang] = words.union(pairs, (stem for stem in stems if len(stem) >= _LEAST_ROOT_CHARS))
+            self._roots[lang] = words.union(pairs, (stem for stem in stems if len(stem) >= _MIN_ROOT_CHARS))
         return self._roots[lang]

@@ -22,8 +22,8 @@ from pknd.storage.store.index.index import IndexReader, Totals, collection
 from pknd.storage.store.rows import select_in
 
 _Row: TypeAlias = tuple[int, int, int]
-_MOST_REMEMBERED = 4096
-LEAST_NEAR = 50
+_MAX_CACHED_FREQUENCIES = 4096
+MIN_NEAR_ITEMS = 50
 """Minimum number of items by people within the horizon. Fewer give poor statistics, so all items are used."""
 
 
@@ -53,7 +53,7 @@ class LeftOut:
             return known
         docs = index.documents(stems, public_only=public_only)
         found = len(docs) - self.count(docs)
-        if len(self._frequencies) < _MOST_REMEMBERED:
+        if len(self._frequencies) < _MAX_CACHED_FREQUENCIES:
             self._frequencies[(stems, public_only)] = found
         return found
 
@@ -112,13 +112,13 @@ def _left_out(
         return None
     everything = _others(collection(db, public_only=False), int(docs.sum()), length)
     public_rest = _others(collection(db, public_only=True), public_count, public_length)
-    if max(everything.documents, public_rest.documents) < LEAST_NEAR:
+    if max(everything.documents, public_rest.documents) < MIN_NEAR_ITEMS:
         return None
     return LeftOut(docs, _if_enough(everything), _if_enough(public_rest))
 
 
 def _if_enough(others: Totals) -> Totals | None:
-    return others if others.documents >= LEAST_NEAR else None
+    return others if others.documents >= MIN_NEAR_ITEMS else None
 
 
 def _others(whole: Totals, count: int, length: int) -> Totals:

@@ -14,13 +14,13 @@ from pkn_protocol.records.recognised import SPEECH, Recognised, kind_of
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.passage_index import without_heading
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.recognised import recognised_in
 from pknd.storage.store.sources.web_pages import web_page_text
 
@@ -30,7 +30,7 @@ TEXT_BYTES = 512 * 1024
 
 REMEMBERED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
-TextOf = Callable[[sqlite3.Connection, Held], str | None]
+TextOf = Callable[[sqlite3.Connection, StoredRecord], str | None]
 """Function that returns the visible text of an item, at most its first `TEXT_BYTES`; None if it is not
 here."""
 
@@ -69,11 +69,11 @@ class Texts:
         self._for_peers = for_peers
         self._files = files
 
-    def of(self, db: sqlite3.Connection, held: Held) -> str | None:
+    def of(self, db: sqlite3.Connection, held: StoredRecord) -> str | None:
         """Return the visible text of an item; None if it is not here."""
         return self._read(db, held, is_whole=False)
 
-    def _read(self, db: sqlite3.Connection, held: Held, *, is_whole: bool) -> str | None:
+    def _read(self, db: sqlite3.Connection, held: StoredRecord, *, is_whole: bool) -> str | None:
         item, most = held.record.body, ANALYSED_TEXT_BYTES if is_whole else TEXT_BYTES
         if (words := recognised_in(db, held.record)).paragraphs:
             return _with_recognised(db, held, words)
@@ -97,13 +97,13 @@ class Texts:
             return self._read(db, held, is_whole=True)
         return PartialText(text) if is_whole else self._beginning(text, held)
 
-    def _beginning(self, text: str, held: Held) -> Beginning:
+    def _beginning(self, text: str, held: StoredRecord) -> Beginning:
         beginning = Beginning(text)
         beginning.read_all = partial(self._read, held=held, is_whole=True)
         return beginning
 
 
-def _with_recognised(db: sqlite3.Connection, held: Held, words: Recognised) -> str:
+def _with_recognised(db: sqlite3.Connection, held: StoredRecord, words: Recognised) -> str:
     if (kind := kind_of(held.record)) == SPEECH:
         return transcript_of([Paragraph(*one) for one in words.paragraphs])
     if extracted := document_text(db, held.rowid):
@@ -111,7 +111,7 @@ def _with_recognised(db: sqlite3.Connection, held: Held, words: Recognised) -> s
     return (ScannedPages if counted_sketch(body_of(held.record)) else str)(words.joined(kind))
 
 
-def indexed_item(db: sqlite3.Connection, held: Held) -> Item:
+def indexed_item(db: sqlite3.Connection, held: StoredRecord) -> Item:
     """Return an item in the language of its index entries. A recording has that of its recognised words."""
     if (item := body_of(held.record)).lang is not None or kind_of(held.record) is None:
         return item
@@ -119,7 +119,7 @@ def indexed_item(db: sqlite3.Connection, held: Held) -> Item:
     return replace(item, lang=row[0]) if row and row[0] else item
 
 
-def no_text(_db: sqlite3.Connection, _held: Held) -> None:
+def no_text(_db: sqlite3.Connection, _held: StoredRecord) -> None:
     """Stand in for a `TextOf` where no text is to be read."""
 
 
@@ -128,7 +128,7 @@ def once_read(text_of: TextOf) -> TextOf:
     known: dict[Cid, str] = {}
     left = REMEMBERED_CHARS
 
-    def of(db: sqlite3.Connection, held: Held) -> str | None:
+    def of(db: sqlite3.Connection, held: StoredRecord) -> str | None:
         nonlocal left
         text = known.get(held.record.id)
         if text is None:

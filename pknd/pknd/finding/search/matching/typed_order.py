@@ -15,44 +15,44 @@ from pkn_protocol.search.phrases import folded
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.asked import plain_words
-from pkn_protocol.text.forms import TOLD_APART
+from pkn_protocol.text.forms import AMBIGUOUS_WORDS
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
-from pknd.finding.search.matching.exact_places import occurs, sought_as_typed
+from pknd.finding.search.matching.exact_places import as_typed_pattern, occurs
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextOf
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.index.term_vectors import passages_of, with_hashes, without_hashes
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _IN_TEXT, _IN_TITLE, _WHOLE_TITLE = 2.0, 2.5, 5.0
 """Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
-_MOST_EXAMINED = 64
+_MAX_EXAMINED_TEXTS = 64
 """The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
-_LEAST_SCORE = 1e-6
+_MIN_SCORE = 1e-6
 
 
 class TypedOrder:
     def __init__(self, query: Query, statistics: Statistics) -> None:
         self._query, self._statistics = query, statistics
-        self._sought = sought_as_typed(query)
+        self._pattern = as_typed_pattern(query)
         self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
         self._is_common = all(map(stop_languages, query.words))
         self._has_dashes = bool(query.excluded) or " -" in f" {query.text}"
-        self._has_order = len(self._sought.hashes) > HASH_BYTES or self._has_dashes
+        self._has_order = len(self._pattern.hashes) > HASH_BYTES or self._has_dashes
         self._is_phrase = query.phrases == (query.words,)
         self._hashes_suffice = not self._has_dashes and all(
-            word.isalnum() and word not in TOLD_APART for word in query.words
+            word.isalnum() and word not in AMBIGUOUS_WORDS for word in query.words
         )
 
-    def lead(self, db: sqlite3.Connection, held: Held, text_of: TextOf) -> float:
+    def lead(self, db: sqlite3.Connection, held: StoredRecord, text_of: TextOf) -> float:
         """Return what an item adds to its text score for having the query as typed."""
-        item, sought = body_of(held.record), self._sought
-        if not sought.hashes:
+        item, pattern = body_of(held.record), self._pattern
+        if not pattern.hashes:
             return 0.0
-        if sought.hashes in word_hashes(item.title) and sought.is_in(item.title):
-            if folded(plain_words(item.title)) == folded(sought.words):
+        if pattern.hashes in word_hashes(item.title) and pattern.is_in(item.title):
+            if folded(plain_words(item.title)) == folded(pattern.words):
                 return _WHOLE_TITLE * self._weight
             if self._has_order or self._is_common:
                 return _IN_TITLE * self._weight
@@ -60,9 +60,9 @@ class TypedOrder:
             return 0.0
         if self._hashes_suffice:
             passages = passages_of(db, held)
-            is_found = sought.hashes in (passages.words if passages else word_hashes(item.excerpt))
+            is_found = pattern.hashes in (passages.words if passages else word_hashes(item.excerpt))
         else:
-            is_found = bool(occurs(db, held, sought, text_of))
+            is_found = bool(occurs(db, held, pattern, text_of))
         return _IN_TEXT * self._weight * is_found
 
     def applied(
@@ -79,7 +79,7 @@ class TypedOrder:
         """
         query = self._query
         hits = [*hits, *self._by_phrases(db, index, hits, ranked)]
-        if not self._sought.hashes:
+        if not self._pattern.hashes:
             return hits
         known = {hit.held.rowid for hit in hits}
         kinds = [*self._by_title(index), self._in_order(db, index, known)]
@@ -106,7 +106,7 @@ class TypedOrder:
 
     def _in_order(self, db: sqlite3.Connection, index: IndexReader, known: set[int]) -> set[int]:
         """Pick the documents that may have the words in a row, among the `known` ones and beyond."""
-        query, hashes = self._query, self._sought.hashes
+        query, hashes = self._query, self._pattern.hashes
         if self._is_phrase or not self._has_order:
             return known if self._has_order else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]
@@ -117,7 +117,9 @@ class TypedOrder:
             found -= without_hashes(db, [*found], [hashes])
         # Two words are seldom a quotation, and many texts have both.
         if self._has_dashes or not (found or len(query.words) == 2):
-            others = [doc for doc in docs[0 if self._has_dashes else -_MOST_EXAMINED :] if doc not in known]
+            others = [
+                doc for doc in docs[0 if self._has_dashes else -_MAX_EXAMINED_TEXTS :] if doc not in known
+            ]
             found.update(with_hashes(db, others, hashes) if others else ())
         return found
 
@@ -146,7 +148,7 @@ class TypedOrder:
         self, db: sqlite3.Connection, index: IndexReader, query: Query, docs: set[int]
     ) -> list[tuple[int, float]]:
         scores = Matches(db, query, self._statistics, index).scores_of(docs)
-        return [(doc, max(score, _LEAST_SCORE)) for doc, score in scores.items()]
+        return [(doc, max(score, _MIN_SCORE)) for doc, score in scores.items()]
 
 
 def _with_lead(hit: LocalHit, lead: float) -> LocalHit:

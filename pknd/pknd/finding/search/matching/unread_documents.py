@@ -24,7 +24,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.formats.capture.syntax.marks import markup_reader
 from pknd.formats.missing_text import SCANS
@@ -46,7 +46,7 @@ _SAMPLE_PARAGRAPHS = 50
 
 
 @value_class
-class Unread:
+class PendingDocument:
     """Current state of a document that waits to be reindexed.
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
@@ -80,7 +80,7 @@ class Change:
     `refuted` is true if the sketch of words in the record does not match the real text.
     """
 
-    document: Unread
+    document: PendingDocument
     text: IndexedText | None = None
     anew: bool = False
     added: IndexedTerms | None = None
@@ -88,7 +88,7 @@ class Change:
     refuted: bool = False
 
 
-def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Unread]:
+def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[PendingDocument]:
     """Load the next documents that wait to be reindexed, newest first.
 
     Documents that need text extraction come last, one at a time. `slow` remembers them between calls.
@@ -104,7 +104,7 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
     return found
 
 
-def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
+def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[PendingDocument]:
     """Load the newest waiting documents: only those in `docs` if `among` is true, else only the others."""
     rows = db.execute(
         "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
@@ -113,7 +113,7 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
         (json.dumps([*docs]), among, AT_ONCE),
     )
-    found: list[Unread] = []
+    found: list[PendingDocument] = []
     size, all_in_doubt = 0, all_doubted(db)
     for doc, outdated, public, is_whole, is_here in rows.fetchall():
         held = get_row(db, doc)
@@ -129,7 +129,7 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
             kept, is_final = scan, scan.problem in SCANS
         doubted = held.record.author in all_in_doubt
         found.append(
-            Unread(
+            PendingDocument(
                 doc,
                 _with_language(held.record, words),
                 bool(public),
@@ -157,7 +157,7 @@ def _with_language(record: Record, words: Recognised) -> Record:
     return replace(record, body=replace(item, lang=guess_language(sample, analysed_as(item))))
 
 
-def changes_of(documents: Sequence[Unread]) -> list[Change]:
+def changes_of(documents: Sequence[PendingDocument]) -> list[Change]:
     """Work out the index update for each document, and check its sketch against its real text."""
     if not documents:
         return []
@@ -175,12 +175,12 @@ def changes_of(documents: Sequence[Unread]) -> list[Change]:
     return changes
 
 
-def _believed_sketch(one: Unread) -> bytes:
+def _believed_sketch(one: PendingDocument) -> bytes:
     item = one.record.body
     return (counted_sketch(item) or b"") if isinstance(item, Item) and not one.doubted else b""
 
 
-def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
+def _analyse(one: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
     """Split a document's text into word stems. Return (stems to index, stems to check its sketch against).
 
     Both are None if there is no text. The second is None if the sketch is not to be checked.
@@ -199,7 +199,7 @@ def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
     return text, (stems if seen == one.text else item_stems(item, one.text)).analysed
 
 
-def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> Change:
+def _change_of(one: PendingDocument, text: IndexedText | None, sketch: Sketch | None) -> Change:
     item = one.record.body
     if text is not None and one.words.parts:
         # The typed pages of a file that is not here are known by its sketch.
@@ -257,7 +257,7 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
             put_text(db, one.document.doc, one.document.extracted)
 
 
-def _believed(one: Unread) -> Record:
+def _believed(one: PendingDocument) -> Record:
     """Return the record to index. Text extracted from its file, such as a PDF, replaces its sketch."""
     return one.record if one.extracted is None else without_sketch(one.record)
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.query import Query
-from pknd.finding.search.matching.exact_places import occurs, sought_codes
+from pknd.finding.search.matching.exact_places import code_patterns, occurs
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextOf, no_text
 
@@ -31,7 +31,7 @@ def with_whole_codes(
     """
     found = {hit.held.rowid: hit for hit in hits}
     best = max((hit.text_score for hit in hits), default=0.0)
-    for code in sought_codes(query) if hits else ():
+    for code in code_patterns(query) if hits else ():
         lead = _LEAD * best * min(len(code.words) / len(query.terms), 1.0) ** 2
         # The code is checked below, so texts are read here only for the user's own phrases.
         reader = text_of if query.phrases or query.excluded_phrases else no_text

@@ -23,15 +23,15 @@ from pknd.finding.search.meaning.vectors import packed, sentence_type
 from pknd.finding.search.presenting.plain_passages import plain_form
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.embeddings import PASSAGES, Waiting
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.index.embeddings import PASSAGES, QueuedDocument
+from pknd.storage.store.records.lookup import StoredRecord, get_row
 from pknd.storage.store.store import Store
 
 PASSAGE_CHARS = 1000
 """Target length of a passage: about 160 words."""
-_LEAST_SECTION_CHARS = 250
+_MIN_SECTION_CHARS = 250
 """A shorter section shares a passage with the next one."""
-_LEAST_CHARS, _MOST_CHARS = 60, 400
+_MIN_SENTENCE_CHARS, _MAX_SENTENCE_CHARS = 60, 400
 """Length limits of a sentence. Shorter sentences are joined, and longer ones are split."""
 _END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
 _HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
@@ -61,7 +61,7 @@ def sentences_in(text: str, plain: Callable[[str], str]) -> Iterator[Sentence]:
 
 
 def _end(text: str, start: int) -> int:
-    least, end = start + _LEAST_CHARS, start + _MOST_CHARS
+    least, end = start + _MIN_SENTENCE_CHARS, start + _MAX_SENTENCE_CHARS
     if found := _END.search(text, least, end):
         end = found.end()
     elif end < len(text):
@@ -77,7 +77,7 @@ def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ())
     """
     size = 0
     for count, one in enumerate(sentences):
-        if size >= (_LEAST_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
+        if size >= (_MIN_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
             return sentences[:count]
         size += len(one.text)
     return sentences
@@ -91,7 +91,7 @@ class _Document:
     `unchanged` maps text offsets to passages already embedded for an earlier version.
     """
 
-    waiting: Waiting
+    waiting: QueuedDocument
     title: str
     excerpt: str
     left: Sequence[Sentence] = ()
@@ -148,7 +148,7 @@ def _next(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
     return found
 
 
-def _text_of(db: sqlite3.Connection, store: Store, held: Held, item: Item) -> str:
+def _text_of(db: sqlite3.Connection, store: Store, held: StoredRecord, item: Item) -> str:
     return without_heading(Texts(store.files).of(db, held) or "", item.title)[:READ_CHARS]
 
 

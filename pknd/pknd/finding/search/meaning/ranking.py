@@ -32,14 +32,14 @@ from pknd.finding.search.presenting.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 """Function that turns (document, keyword score) pairs into hits, with phrases and trust applied."""
 _NEARLY_ALL = 0.9
 _TIE_BREAK = 1.0001
 _FARTHEST = -1.0
-_MOST_OF_QUERY = 2 / 3
+_ANSWERING_WORD_SHARE = 2 / 3
 """A passage with this share of a question's words is taken to answer it."""
 
 
@@ -106,7 +106,7 @@ class Question:
         covered = (1 + len(known & self._cosines.keys())) / (1 + len(known))
         return self._blend_all(db, hits, covered, float(self._vector @ self.index.mean()))
 
-    def has_vector(self, held: Held) -> bool:
+    def has_vector(self, held: StoredRecord) -> bool:
         """Tell whether a hit has been compared by its stored vectors."""
         return held.rowid in self._cosines
 
@@ -147,7 +147,7 @@ class Question:
             self._lift_nearest(ranked)
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
-    def text_score(self, db: sqlite3.Connection, held: Held, words: float) -> float:
+    def text_score(self, db: sqlite3.Connection, held: StoredRecord, words: float) -> float:
         """Combine an item's keyword score `words` with its score for meaning. Call `blended` first."""
         if self._blend is None:
             return words
@@ -169,7 +169,12 @@ class Question:
         return dict(zip(("words", "meaning"), self.parts[cid], strict=True)) if cid in self.parts else None
 
     def passage(
-        self, db: sqlite3.Connection, held: Held, query: Query, by_words: Passage | None, text_of: TextOf
+        self,
+        db: sqlite3.Connection,
+        held: StoredRecord,
+        query: Query,
+        by_words: Passage | None,
+        text_of: TextOf,
     ) -> Passage | None:
         """Choose the passage to show for a hit: the one nearest in meaning, or the keyword match `by_words`.
 
@@ -177,7 +182,7 @@ class Question:
         """
         if by_words is not None:
             marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
-            if query.phrases or not self.is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
+            if query.phrases or not self.is_long or len(marked) >= _ANSWERING_WORD_SHARE * len(query.terms):
                 return by_words
         item, starts = held.record.body, self._up_to_best_sentence(db, held.rowid)
         if not starts or not isinstance(item, Item) or (text := text_of(db, held)) is None:
@@ -214,10 +219,10 @@ class Question:
             self._by_words[cid, text] = self._by_words[cid, hit.rank.text]
             hits[place] = replace(hit, rank=hit.rank.with_text(text))
 
-    def _cosine(self, held: Held) -> float | None:
+    def _cosine(self, held: StoredRecord) -> float | None:
         return self._cosines.get(held.rowid, self._far_cosines.get(held.record.id))
 
-    def _ranked(self, db: sqlite3.Connection, held: Held, rank: Rank) -> Rank:
+    def _ranked(self, db: sqlite3.Connection, held: StoredRecord, rank: Rank) -> Rank:
         return rank.with_text(self.text_score(db, held, rank.text))
 
     def _nearest(

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.experts import SUGGESTION_LANGUAGE
 from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import MOST_CHARS, BadQuery, wanted_text
+from pkn_protocol.search.query import MAX_QUERY_CHARS, BadQuery, wanted_text
 from pkn_protocol.text.languages import primary
 from pknd.base.tasks import Tasks, kept_up
 from pknd.base.wakeup import Wakeup
@@ -91,7 +91,7 @@ class Meaning:
         Return (embedding, ""), or (None, reason) if the model cannot. Return (None, "") if search by meaning
         is off or does not apply to the query.
         """
-        if self._session is None or len(query) > MOST_CHARS:
+        if self._session is None or len(query) > MAX_QUERY_CHARS:
             return None, ""
         try:
             text = wanted_text(split_filters(query)[0])
@@ -127,7 +127,7 @@ class Meaning:
         session = self._session
         if session is None or self._model_for(lang) is None:
             return None
-        found = await session.question(title[:MOST_CHARS])
+        found = await session.question(title[:MAX_QUERY_CHARS])
         return None if isinstance(found, str) else found
 
     def stored_question(self, db: sqlite3.Connection, doc: int, lang: str) -> Question | None:

@@ -21,7 +21,7 @@ Floats: TypeAlias = NDArray[np.float32]
 _ROUNDS = (256, 2048, 16384)
 """Number of candidate vectors in each round. A later round runs if filters leave too few."""
 _READ_AT_ONCE = 256
-_MOST_STALE = 0.25
+_MAX_STALE_SHARE = 0.25
 """Share of replaced and deleted rows at which the sign bits in memory are reloaded."""
 
 
@@ -97,7 +97,7 @@ class VectorIndex:
         if not self._is_current(db):
             return
         with self._lock:
-            if self._rows > collection(db, public_only=False).documents * (1 + _MOST_STALE):
+            if self._rows > collection(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
                 self._clear()
             docs, signs = [self._docs], [self._signs]
             while rows := embeddings.vectors_after(db, self._seq, _READ_AT_ONCE):

@@ -14,8 +14,8 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.scoring import claimed_score
 from pknd.finding.search.matching.query_filters import taken_back
 from pknd.finding.search.peers.peer_query import PeerHit, answer_hit, query_of, seen_hash
-from pknd.finding.search.peers.recent_hits import RecentHits, Supply, add_supplies
-from pknd.finding.search.peers.waiting import Round, Silences
+from pknd.finding.search.peers.recent_hits import HitSource, RecentHits, add_hit_sources
+from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.sync.service import Sync
@@ -38,7 +38,7 @@ class Forwarder:
         people: CurrentView,
         network: Network,
         sync: Sync,
-        silences: Silences,
+        unresponsive: UnresponsivePeers,
         recent: RecentHits,
     ) -> None:
         self._env = env
@@ -46,7 +46,7 @@ class Forwarder:
         self._network = network
         self._seen = SeenQueries()
         self._sync = sync
-        self._silences = silences
+        self._unresponsive = unresponsive
         self._recent = recent
 
     async def forward(self, others: Sequence[Connection], ask: m.Ask) -> m.Answers:
@@ -62,32 +62,34 @@ class Forwarder:
             hops=budget.hops,
             # Otherwise the answer would depend on what the user may read, and the asker may not.
             public=True,
-            seen=tuple(seen[: m.MOST_SEEN]),
+            seen=tuple(seen[: m.MAX_SEEN_DEVICES]),
             timeout_ms=max(1, int(ask.timeout_ms * _TIME_SHARE)),
         )
-        with closing(Round(self._env, self._silences, message.timeout_ms)) as round_:
+        with closing(QueryFanOut(self._env, self._unresponsive, message.timeout_ms)) as fan_out:
             for other in others:
-                round_.ask(other, message)
-            await self._wait(round_, message.timeout_ms / 1000)
-        heard, supplies = [hit for _, part in round_.parts for hit in part.hits], dict[Cid, Supply]()
-        for connection, part in round_.parts:
-            add_supplies(supplies, part, connection, self._people.view)
+                fan_out.ask(other, message)
+            await self._wait(fan_out, message.timeout_ms / 1000)
+        heard, hit_sources = [hit for _, part in fan_out.parts for hit in part.hits], dict[Cid, HitSource]()
+        for connection, part in fan_out.parts:
+            add_hit_sources(hit_sources, part, connection, self._people.view)
         hits: dict[Cid, m.AnswerHit] = {}
         # In a thread: there may be hundreds of sketches to decode.
         for found, score in await self._env.store.read(lambda db: _scored(db, heard, ask)):
-            if (cid := found.record.id) in supplies:
+            if (cid := found.record.id) in hit_sources:
                 hits[cid] = answer_hit(cid, score, found.passage, found.detail, confirmed=found.confirmed)
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
-        self._recent.update({hit.id: supplies[hit.id] for hit in ordered[: ask.limit]})
-        return m.Answers(tuple(ordered[: ask.limit]), len(others), partial=not round_.is_complete, cut=is_cut)
+        self._recent.update({hit.id: hit_sources[hit.id] for hit in ordered[: ask.limit]})
+        return m.Answers(
+            tuple(ordered[: ask.limit]), len(others), partial=not fan_out.is_complete, cut=is_cut
+        )
 
-    async def _wait(self, round_: Round, seconds: float) -> None:
+    async def _wait(self, fan_out: QueryFanOut, seconds: float) -> None:
         deadline = self._env.monotonic() + seconds
         try:
-            while round_.awaited:
-                await round_.next_part(deadline - self._env.monotonic())
+            while fan_out.awaited:
+                await fan_out.next_part(deadline - self._env.monotonic())
         except TimeoutError:
-            round_.give_up()
+            fan_out.give_up()
 
     def choose_peers(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
         """List the peers that a query has not reached, first those who know other authors.

@@ -24,12 +24,12 @@ from pknd.finding.search.matching.reasons import Reasons
 from pknd.finding.search.matching.texts import TEXT_BYTES, TextOf, is_searchable, no_text
 from pknd.finding.search.matching.typed_order import TypedOrder
 from pknd.finding.search.peers.peer_query import PeerHit
-from pknd.finding.search.presenting.results import Findings
+from pknd.finding.search.presenting.results import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 from pknd.storage.store.sources.web_pages import counted_web_page
 
@@ -47,7 +47,7 @@ class PeerAnswers:
         self._people = people
         self._withheld = withheld
 
-    async def scored(self, state: Findings, found: Sequence[PeerHit], peer: AuthorId) -> dict[Cid, float]:
+    async def scored(self, state: QueryState, found: Sequence[PeerHit], peer: AuthorId) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
         view, now = self._people.view, self._env.now()
         found = [_believed(hit, state, is_known=peer in view.neighbours) for hit in found]
@@ -82,7 +82,7 @@ class PeerAnswers:
         db: sqlite3.Connection,
         hits: Sequence[PeerHit],
         peer: AuthorId,
-        state: Findings,
+        state: QueryState,
         view: PeopleView,
         now: int,
     ) -> dict[Cid, LocalHit]:
@@ -103,7 +103,7 @@ class PeerAnswers:
             if held.rowid and is_searchable(state.text_of(db, held)):
                 state.searched.add(cid)
             claim = None if cid in state.searched or record.author in view.doubted else hit.detail
-            supplier = supply.supplier if (supply := state.supplies.get(cid)) else None
+            supplier = hit_source.supplier if (hit_source := state.hit_sources.get(cid)) else None
             if before and supplier in view.neighbours:
                 lifted = outsiders.ranked(before, held, supplier)
                 if lifted.score > before.score:
@@ -133,7 +133,7 @@ class PeerAnswers:
         return found
 
 
-def _believed(hit: PeerHit, state: Findings, *, is_known: bool) -> PeerHit:
+def _believed(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:
     """Strip a hit of the claims that do not count. A peer `is_known` as a friend or colleague."""
     sent, detail = state.sent[0] if state.sent else state.query, hit.detail
     if len(sent.phrases) < len(state.query.phrases) and not (detail and sent.text == state.query.text):
@@ -150,11 +150,11 @@ def _believed(hit: PeerHit, state: Findings, *, is_known: bool) -> PeerHit:
 class _Scorer:
     """Text scores of peers' hits: by the holder's claim, or else by the text or sketch."""
 
-    def __init__(self, db: sqlite3.Connection, state: Findings, view: PeopleView) -> None:
+    def __init__(self, db: sqlite3.Connection, state: QueryState, view: PeopleView) -> None:
         self._db, self._state, self._view = db, state, view
         self._reasons, self._order = Reasons(state.query), TypedOrder(state.query, state.statistics)
 
-    def match(self, held: Held, claim: HitDetail | None) -> LocalHit | None:
+    def match(self, held: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
         db, state = self._db, self._state
         if not admits(state.wanted, held.record):
             return None
@@ -168,7 +168,7 @@ class _Scorer:
             score = state.question.text_score(db, held, score)
         return LocalHit(held, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
 
-    def _own_score(self, held: Held, text_of: TextOf) -> float | None:
+    def _own_score(self, held: StoredRecord, text_of: TextOf) -> float | None:
         db, state, record = self._db, self._state, held.record
         found_by = without_sketch(record) if record.author in self._view.doubted else record
         stems = None if has_page(record) else _stems_here(db, held, state)
@@ -179,7 +179,7 @@ class _Scorer:
         return score + self._order.lead(db, held, text_of)
 
 
-def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | None:
+def _stems_here(db: sqlite3.Connection, one: StoredRecord, state: QueryState) -> Sketch | None:
     """Build a sketch of all word stems in an item's text, or return None if the text is large or not stored.
 
     The item is then scored by this sketch instead of the one that its author published.
@@ -191,6 +191,6 @@ def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | 
     return None if vector is None else vector.sketch()
 
 
-def _passing(record: Record, now: int) -> Held:
+def _passing(record: Record, now: int) -> StoredRecord:
     """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
-    return Held(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)
+    return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

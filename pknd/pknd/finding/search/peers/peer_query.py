@@ -96,7 +96,7 @@ def ask_message(
         dated_from=wanted.dated_from,
         dated_until=wanted.dated_until,
         public=wanted.audience == PUBLIC,
-        seen=seen[: m.MOST_SEEN],
+        seen=seen[: m.MAX_SEEN_DEVICES],
     )
 
 
@@ -211,8 +211,8 @@ async def _fetch_hits(
     connection: Connection, ids: Sequence[Cid], timeout_s: float
 ) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
     blocks: list[bytes] = []
-    for start in range(0, len(ids), m.MOST_FETCHED):
-        part = tuple(ids[start : start + m.MOST_FETCHED])
+    for start in range(0, len(ids), m.MAX_FETCHED_RECORDS):
+        part = tuple(ids[start : start + m.MAX_FETCHED_RECORDS])
         async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
             blocks += reply.blocks
     return await asyncio.to_thread(_verified, blocks, set(ids))

@@ -13,12 +13,12 @@ from pknd.finding.search.peers.peer_query import AnswerPart
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import PeopleView
 
-MOST_RECENT = 2000
+MAX_RECENT_HITS = 2000
 """Hits that are remembered: a few MiB."""
 
 
 @value_class
-class Supply:
+class HitSource:
     """A public hit and the peer that gave it. `steps` is how far off its copy lies."""
 
     record: Record
@@ -33,21 +33,21 @@ class Supply:
         return next((one.body.name for one in self.author_records if isinstance(one.body, Profile)), None)
 
 
-class RecentHits(FIFOCache[Cid, Supply]):
+class RecentHits(FIFOCache[Cid, HitSource]):
     def __init__(self) -> None:
-        super().__init__(MOST_RECENT)
+        super().__init__(MAX_RECENT_HITS)
         self.names: Mapping[AuthorId, str] = {}
         """The names that the authors claim. It is replaced as a whole, so any thread may read it."""
 
-    def remember(self, hits: Mapping[Cid, Supply]) -> None:
+    def remember(self, hits: Mapping[Cid, HitSource]) -> None:
         self.update(hits)
         new = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
         if not new.items() <= self.names.items():
-            self.names = dict([*self.names.items(), *new.items()][-MOST_RECENT:])
+            self.names = dict([*self.names.items(), *new.items()][-MAX_RECENT_HITS:])
 
 
-def add_supplies(
-    found: dict[Cid, Supply], part: AnswerPart, connection: Connection, view: PeopleView
+def add_hit_sources(
+    found: dict[Cid, HitSource], part: AnswerPart, connection: Connection, view: PeopleView
 ) -> None:
     """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
     peer = connection.peer
@@ -59,4 +59,6 @@ def add_supplies(
             and record.author not in view.blocked
             and (known is None or steps < known.steps)
         ):
-            found[record.id] = Supply(record, hit.author_records, peer.author, peer.device, steps, part.time)
+            found[record.id] = HitSource(
+                record, hit.author_records, peer.author, peer.device, steps, part.time
+            )

@@ -11,8 +11,8 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import readers_of
-from pknd.finding.search.peers.waiting import Round
-from pknd.finding.search.presenting.results import Findings
+from pknd.finding.search.peers.waiting import QueryFanOut
+from pknd.finding.search.presenting.results import QueryState
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.audiences import circle_label, find_audience, person_label
@@ -53,7 +53,7 @@ class Recipients:
             or '"' in words
         )
 
-    def candidates(self, state: Findings, limit: int, round_: Round) -> list[PeerCandidate]:
+    def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
         # They have the texts that are not here.
         confirming = state.unconfirmed_authors(limit)
         promise: dict[AuthorId, float] = {}
@@ -68,7 +68,7 @@ class Recipients:
                 promise.get(author, 0.0),
                 unknown=self._may_add(connection),
                 rtt_ms=connection.rtt_ms,
-                silences=int(not round_.awaits(connection)),
+                silences=int(not fan_out.awaits(connection)),
                 confirms=author in confirming,
                 beyond=self._knows_others(connection),
                 colleague=author in self._view.companions,
@@ -76,10 +76,10 @@ class Recipients:
             for device, connection in self.peers.items()
         ]
 
-    def report(self, result: QueryResult, round_: Round) -> QueryResult:
+    def report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
         """Name the people who were asked, and those whose answers a result lacks."""
-        view, answers = self._view, round_.answered
-        asked = {connection.peer.author for connection in round_.asked}
+        view, answers = self._view, fan_out.answered
+        asked = {connection.peer.author for connection in fan_out.asked}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = (view.asked_colleagues | asked) & view.companions if self._readers is None else set()
         needless = {
@@ -87,9 +87,9 @@ class Recipients:
         }
         return replace(
             result,
-            asked=self._names(round_.asked),
-            forwarders=self._names(peer for peer, part in round_.parts if part.more),
-            silent=self._names(round_.asked.keys() - answers.keys()),
+            asked=self._names(fan_out.asked),
+            forwarders=self._names(peer for peer, part in fan_out.parts if part.more),
+            silent=self._names(fan_out.asked.keys() - answers.keys()),
             silent_behind=self._names(peer for peer, part in answers.items() if part.partial),
             offline=tuple(sorted(map(view.called, filter(self._may_read, view.trusted - connected)))),
             unasked=tuple(sorted(map(view.called, connected - asked - view.companions))),

@@ -121,21 +121,22 @@ def answer_with(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Author
     wanted = replace(wanted, dated_from=ask.dated_from, dated_until=ask.dated_until)
     limit, words = min(ask.limit, _ANSWER_LIMIT), received_text(query_of(ask)[0])
     try:
-        understood = matcher.interpret(words, wanted, limit, as_typed=ask.as_typed, is_remote=True)
+        parsed_query = matcher.interpret(words, wanted, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:
         return LocalAnswer()
-    found = matcher.match(understood, wanted, limit + SPARE_MATCHES)
+    found = matcher.match(parsed_query, wanted, limit + SPARE_MATCHES)
     items = [hit.held for hit in found.hits[:limit]]
     with_texts = {held.record.id for held in items if is_searchable(matcher.text_of(matcher.db, held))}
     of_leads = {held.record.id for held in items if held.record.author in leads} - with_texts
     # The asker gets a summary's excerpt anyway. As a passage it would hide a better one from another peer.
     quoted = [held for held in items if held.record.id not in of_leads]
     passages = matching_passages(
-        matcher.db, quoted, understood, found.statistics, found.by_parts, matcher.text_of
+        matcher.db, quoted, parsed_query, found.statistics, found.by_parts, matcher.text_of
     )
-    stems = {term.word: term.stems for term in understood.query.terms}
+    stems = {term.word: term.stems for term in parsed_query.query.terms}
     corrected = {
-        (slip.word, slip.instead): matcher.index.documents(stems[slip.word]) for slip in understood.corrected
+        (typo.word, typo.instead): matcher.index.documents(stems[typo.word])
+        for typo in parsed_query.corrected
     }
     asked_weight = sum(query_of(ask)[1].weights()) if of_leads else 0.0
     hits = []

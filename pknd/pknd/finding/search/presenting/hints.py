@@ -11,8 +11,8 @@ from pkn_protocol.search.query import Query, Term, excluded_parts, stop_language
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.whole import whole_stems
-from pknd.finding.search.matching.exact_places import sought_codes
-from pknd.finding.search.matching.understanding import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
+from pknd.finding.search.matching.exact_places import code_patterns
+from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
 
 _LETTERS = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
@@ -50,7 +50,7 @@ def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
 
     Poor means that no hit shows more than half of the query's words, in its title, section and passage.
     """
-    if query.phrases or not hits or sought_codes(query):
+    if query.phrases or not hits or code_patterns(query):
         return not (query.phrases or hits)
     terms = query.telling
     return len(terms) > 1 and all(2 * _count_shown(terms, hit) <= len(terms) for hit in hits)

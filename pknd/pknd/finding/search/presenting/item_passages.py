@@ -22,25 +22,25 @@ from pkn_protocol.text.passage_index import PassageIndex, Starts, without_headin
 from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.exact_places import (
-    Sought,
+    ExactPattern,
+    as_typed_pattern,
+    code_patterns,
     find_passages,
     is_indexed_as,
-    sought_as_typed,
-    sought_codes,
-    sought_phrase,
+    phrase_pattern,
 )
 from pknd.finding.search.matching.texts import TextOf, indexed_item, whole_text
 from pknd.finding.search.presenting.plain_passages import Part, plain_passages
 from pknd.finding.search.presenting.sections import with_section
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 _AT_ONCE = 20
 """Texts in memory together."""
-_MOST_TYPED = 8
+_MAX_TYPED_OCCURRENCES = 8
 """Places with the typed form of a word that are compared with the best window."""
-_LEAST_CHARS = 140
+_MIN_SNIPPET_CHARS = 140
 """A shorter part is shown with the passage behind it."""
 
 
@@ -55,14 +55,18 @@ class _Indexed(NamedTuple):
 
 
 def passage_of(
-    db: sqlite3.Connection, held: Held, query: Query, statistics: Statistics, text_of: TextOf
+    db: sqlite3.Connection, held: StoredRecord, query: Query, statistics: Statistics, text_of: TextOf
 ) -> Passage | None:
     """Return the best matching passage of an item's text, or of its excerpt if the text is missing."""
     return passages_for(db, [held], query, statistics, text_of)[0]
 
 
 def passages_for(
-    db: sqlite3.Connection, items: Sequence[Held], query: Query, statistics: Statistics, text_of: TextOf
+    db: sqlite3.Connection,
+    items: Sequence[StoredRecord],
+    query: Query,
+    statistics: Statistics,
+    text_of: TextOf,
 ) -> list[Passage | None]:
     """Return the `passage_of` each item."""
     batches = (items[at : at + _AT_ONCE] for at in range(0, len(items), _AT_ONCE))
@@ -72,12 +76,16 @@ def passages_for(
 
 
 def _of_batch(
-    db: sqlite3.Connection, items: Sequence[Held], query: Query, weights: Sequence[float], text_of: TextOf
+    db: sqlite3.Connection,
+    items: Sequence[StoredRecord],
+    query: Query,
+    weights: Sequence[float],
+    text_of: TextOf,
 ) -> list[Passage | None]:
     # Each step runs for all items in turn, which keeps its code in the CPU's cache.
-    exact = [*map(sought_phrase, query.phrases[:1]), *sought_codes(query)]
+    exact = [*map(phrase_pattern, query.phrases[:1]), *code_patterns(query)]
     if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.telling):
-        exact.insert(0, sought_as_typed(query))
+        exact.insert(0, as_typed_pattern(query))
     texts = [text_of(db, held) for held in items]
     indexed = {
         at: entry for at, text in enumerate(texts) if text and (entry := _indexed(db, items[at], text))
@@ -105,7 +113,7 @@ def _of_batch(
     return [found.get(at) for at in range(len(items))]
 
 
-def _indexed(db: sqlite3.Connection, held: Held, text: str) -> _Indexed | None:
+def _indexed(db: sqlite3.Connection, held: StoredRecord, text: str) -> _Indexed | None:
     stored = vector_and_passages(db, held)
     if stored is None or not is_indexed_as(text, starts := stored[1].unpack()):
         return None
@@ -136,11 +144,11 @@ def _window(
     word = query.terms[max(terms, key=weights.__getitem__)].word if len(terms) <= 2 else ""
     if word in shown or not (hashes := word_hashes(word)):
         return best
-    others = islice(entry.passages.find(hashes, starts), _MOST_TYPED)
+    others = islice(entry.passages.find(hashes, starts), _MAX_TYPED_OCCURRENCES)
     return next((other for other in others if terms <= terms_in(*other)), best)
 
 
-def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[Sought]) -> bool:
+def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[ExactPattern]) -> bool:
     """Tell whether the passage may lie behind the part of a long text that has been read."""
     chars = entry.starts.chars.item
     if len(entry.text) == chars(-1):
@@ -152,22 +160,24 @@ def _reaches_further(entry: _Indexed, window: tuple[int, int] | None, exact: Seq
     return any(chars(span[1] + 1) > len(entry.text) for span in spans if span)
 
 
-def _span(entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[Sought]) -> tuple[int, int] | None:
+def _span(
+    entry: _Indexed, window: tuple[int, int] | None, exact: Sequence[ExactPattern]
+) -> tuple[int, int] | None:
     """Choose the range of passages to read: the best window's, unless only others have a phrase or code."""
     starts, chars = entry.starts, entry.starts.chars.item
-    for sought in exact:
-        if sought.hashes not in entry.passages.words:
+    for pattern in exact:
+        if pattern.hashes not in entry.passages.words:
             continue
-        if window and sought.is_in(entry.text[chars(window[0]) : chars(window[1] + 1)]):
+        if window and pattern.is_in(entry.text[chars(window[0]) : chars(window[1] + 1)]):
             break
-        if span := find_passages(sought, entry.item, entry.passages, starts, entry.text):
+        if span := find_passages(pattern, entry.item, entry.passages, starts, entry.text):
             window = span
             break
     if window is None:
         return None
     first, after = window[0], window[1] + 1
     while (
-        chars(after) < min(len(entry.text), chars(-1), chars(first) + _LEAST_CHARS)
+        chars(after) < min(len(entry.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
         and not starts.headings[after]
         and entry.text[chars(after) - 1] != PAGE_BREAK
     ):
@@ -193,7 +203,7 @@ def _part(entry: _Indexed, first: int, after: int, places: Sequence[int]) -> Par
     return Part(text, entry.item, {tokens[bisect_right(bounds, place) - 1] for place in within})
 
 
-def located(db: sqlite3.Connection, held: Held, passage: Passage, text: str, item: Item) -> Passage:
+def located(db: sqlite3.Connection, held: StoredRecord, passage: Passage, text: str, item: Item) -> Passage:
     """Name the section of a passage that was cut out of the text `without_heading`."""
     passages = passages_of(db, held, with_words=False)
     if passages is None or not is_indexed_as(text, starts := passages.unpack()):

@@ -15,7 +15,7 @@ from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 
-_MOST_LEAD_CHARS = 120
+_MAX_CHARS_BEFORE_MARK = 120
 """A later first mark would lie below the two lines that the browser shows."""
 _AFTER_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
@@ -76,7 +76,11 @@ def _marked(
         )
     start, end = (found.start + edge for edge in (*found.marks, (0, 0))[0])
     lead = start - found.start
-    cut = found.text.find(" ", lead - _MOST_LEAD_CHARS // 2, lead) + 1 if lead > _MOST_LEAD_CHARS else 0
+    cut = (
+        found.text.find(" ", lead - _MAX_CHARS_BEFORE_MARK // 2, lead) + 1
+        if lead > _MAX_CHARS_BEFORE_MARK
+        else 0
+    )
     marks = tuple((begin - cut, stop - cut) for begin, stop in found.marks)
     return Passage(found.text[cut:], found.start + cut, marks, target=words_around(plain, start, end))
 

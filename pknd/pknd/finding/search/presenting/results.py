@@ -12,7 +12,7 @@ from itertools import starmap
 from typing import TYPE_CHECKING, Any
 
 from pkn_protocol.control.query import (
-    MOST_VARIANTS,
+    MAX_VARIANTS,
     Hit,
     Mark,
     QueryRequest,
@@ -32,31 +32,31 @@ from pkn_protocol.values import value_class
 from pknd.finding.search.matching.comments import CommentsFound, shown_comments
 from pknd.finding.search.matching.matcher import matching_passages
 from pknd.finding.search.matching.outsiders import has_all_words
+from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import TextOf, no_text
-from pknd.finding.search.matching.understanding import Understood
-from pknd.finding.search.peers.recent_hits import Supply
+from pknd.finding.search.peers.recent_hits import HitSource
 from pknd.finding.search.presenting.sections import fragment_of
 from pknd.library.reading.summaries import Holders, fields_of, summary_of, supplier_name
 from pknd.library.reading.whereabouts import parent_note
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 from pknd.storage.store.records.places import place_of
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import Question
 
-_LEAST_PLACES = 5
+_MIN_HITS_FOR_PASSER_BY = 5
 """A shorter list has no place to spare for a passer-by."""
 Sources = Mapping[Cid, Collection[DeviceId]]
 """For each record id, the devices that answered with that record."""
 
 
 @dataclass(slots=True)
-class Findings:
+class QueryState:
     """State of one running query: the records found so far, with their ranks and passages, by record id.
 
     `statistics` are the word and document counts for ranking. `sent` is the query and statistics to send to
-    peers, or None if nothing can be sent. `understood` is the parsed query with its spelling corrections.
+    peers, or None if nothing can be sent. `parsed_query` is the parsed query with its spelling corrections.
     `comments` has the matching comments by item. `arriving` is true if items were being received or indexed.
     """
 
@@ -64,7 +64,7 @@ class Findings:
     statistics: Statistics
     sent: tuple[Query, Statistics] | None
     wanted: Filter
-    understood: Understood
+    parsed_query: ParsedQuery
     arriving: bool = False
     in_all_languages: Query | None = None
     """The query with the stems that any peer's sketch may have."""
@@ -79,11 +79,11 @@ class Findings:
     comments: CommentsFound = field(default_factory=dict)
     solved: Collection[Cid] = ()
     """The matching questions that are solved, by item."""
-    held: dict[Cid, Held] = field(default_factory=dict)
+    held: dict[Cid, StoredRecord] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
     passages: dict[Cid, Passage | None] = field(default_factory=dict)
     peer_passages: dict[Cid, Passage] = field(default_factory=dict)
-    supplies: dict[Cid, Supply] = field(default_factory=dict)
+    hit_sources: dict[Cid, HitSource] = field(default_factory=dict)
     summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
     """The fields of the hits shown so far. Each update shows them again."""
     variants: Variants = field(default_factory=Variants)
@@ -96,7 +96,7 @@ class Findings:
     _groups: tuple[PeopleView, list[VariantGroup]] | None = None
     """Cached result of `groups`, cleared when a hit is added or its rank changes."""
 
-    def enter(self, held: Held, ranked: Rank, passage: Passage | None, *, confirmed: bool) -> None:
+    def enter(self, held: StoredRecord, ranked: Rank, passage: Passage | None, *, confirmed: bool) -> None:
         if held.record.item_id in self.solved:
             ranked = replace(ranked, solved=SOLVED)
         if self.ranks.get(held.record.id) != ranked:
@@ -155,7 +155,10 @@ class Findings:
 
     def _with_passer_by(self, groups: list[VariantGroup], hits: Sequence[Ranked]) -> list[VariantGroup]:
         """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
-        if len(groups) < _LEAST_PLACES or (last := self.ranks[groups[-1].shown.record.id]).is_passer_by:
+        if (
+            len(groups) < _MIN_HITS_FOR_PASSER_BY
+            or (last := self.ranks[groups[-1].shown.record.id]).is_passer_by
+        ):
             return groups
         copies = {one.record.id for group in groups for one, _ in group.variants}
         for hit in hits:
@@ -174,11 +177,11 @@ class Findings:
 
     def has_wrong_correction(self) -> bool:
         """Tell whether a peer has a word that was taken for a typing error."""
-        return any(map(self._is_written, {slip.word for slip in self.corrected(self.claims)}))
+        return any(map(self._is_written, {typo.word for typo in self.corrected(self.claims)}))
 
     def corrected(self, hits: Iterable[Cid]) -> tuple[Suggestion, ...]:
         """List this computer's corrections, and then those by which peers found some hits."""
-        found = {(slip.word, slip.instead.casefold()): slip for slip in self.understood.corrected}
+        found = {(typo.word, typo.instead.casefold()): typo for typo in self.parsed_query.corrected}
         counts = Counter(pair for cid in hits for pair in self.claims.get(cid, ()))
         for (word, instead), documents in counts.items():
             found.setdefault((word, instead.casefold()), Suggestion(word, instead, documents))
@@ -186,9 +189,9 @@ class Findings:
 
     def still_meant(self, corrected: Sequence[Suggestion]) -> tuple[Suggestion, ...]:
         """Return the spelling suggestions, except for typed words that occur in a peer's hits."""
-        words = {slip.word for slip in corrected}
-        offered = (slip for slip in self.understood.meant if slip.word not in words)
-        return (*corrected, *(slip for slip in offered if not self._is_written(slip.word)))
+        words = {typo.word for typo in corrected}
+        offered = (typo for typo in self.parsed_query.meant if typo.word not in words)
+        return (*corrected, *(typo for typo in offered if not self._is_written(typo.word)))
 
     def _is_written(self, word: str) -> bool:
         stems = {term.word: term.stems - term.local for term in (self.in_all_languages or self.query).terms}[
@@ -219,7 +222,7 @@ class Presenter:
     """Builder of the search hits that the user sees. It runs in a database reader thread."""
 
     request: QueryRequest
-    findings: Findings
+    state: QueryState
     view: PeopleView
     holders: Holders
     sources: Sources
@@ -230,16 +233,16 @@ class Presenter:
         self._find_passages(db, ids)
         summaries = [self._summary(db, cid) for cid in ids]
         hits = tuple(self._hit(db, *pair) for pair in zip(groups, summaries, strict=True))
-        corrected = self.findings.corrected(ids)
-        return Shown(hits, self.findings.still_meant(corrected) if final else (), corrected)
+        corrected = self.state.corrected(ids)
+        return Shown(hits, self.state.still_meant(corrected) if final else (), corrected)
 
     def _hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
-        findings, cid = self.findings, group.shown.record.id
-        rank, held = findings.ranks[cid], findings.held[cid]
-        own, theirs = findings.passages.get(cid), findings.peer_passages.get(cid)
-        passage = (theirs or own) if cid in findings.claims else (own or theirs)
-        comments = findings.comments.get(held.record.item_id, ())
-        question, place = findings.question, place_of(db, held.record.item_id)
+        state, cid = self.state, group.shown.record.id
+        rank, held = state.ranks[cid], state.held[cid]
+        own, theirs = state.passages.get(cid), state.peer_passages.get(cid)
+        passage = (theirs or own) if cid in state.claims else (own or theirs)
+        comments = state.comments.get(held.record.item_id, ())
+        question, place = state.question, place_of(db, held.record.item_id)
         return Hit(
             **summary,
             folder=(place and place.path) or TOP,
@@ -252,28 +255,30 @@ class Presenter:
             page=None if passage is None else passage.page,
             seconds=None if passage is None else passage.seconds,
             explain=rank.explained() if self.request.explain else None,
-            confirmed=cid in findings.confirmed,
+            confirmed=cid in state.confirmed,
             by_meaning=question is not None and question.is_sole_reason(cid),
             text_parts=question.explained(cid) if question and self.request.explain else None,
-            remarks=shown_comments(db, held, comments, findings.query, findings.statistics, self.view),
+            remarks=shown_comments(db, held, comments, state.query, state.statistics, self.view),
             variants=tuple(
                 Variant(
                     **self._summary(db, one.record.id),
-                    score=findings.ranks[one.record.id].score,
+                    score=state.ranks[one.record.id].score,
                     likeness=likeness.value,
                 )
-                for one, likeness in group.variants[:MOST_VARIANTS]
+                for one, likeness in group.variants[:MAX_VARIANTS]
             ),
         )
 
     def _summary(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
-        known = self.findings.summaries
+        known = self.state.summaries
         if cid not in known:
-            known[cid] = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
+            known[cid] = fields_of(summary_of(db, self.state.held[cid], self.view, self.holders))
         values = dict(known[cid])
-        if (supply := self.findings.supplies.get(cid)) and supply.record.author not in self.view.neighbours:
-            author, name = supply.record.author, supply.claimed_name
-            values["through"] = supplier_name(self.view, supply.supplier) or values["through"]
+        if (
+            hit_source := self.state.hit_sources.get(cid)
+        ) and hit_source.record.author not in self.view.neighbours:
+            author, name = hit_source.record.author, hit_source.claimed_name
+            values["through"] = supplier_name(self.view, hit_source.supplier) or values["through"]
             if name and author not in self.view.names and author not in self.view.known:
                 values |= {"author_name": name, "author_claimed": True}
         if answered := self.sources.get(cid):
@@ -281,7 +286,7 @@ class Presenter:
         return values
 
     def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
-        found, text_of = self.findings, self.findings.text_of
+        found, text_of = self.state, self.state.text_of
         # A peer's passage is better than an excerpt, but only a local text tells the section.
         new = [
             found.held[cid]
@@ -289,5 +294,5 @@ class Presenter:
             if cid not in found.passages and (cid not in found.peer_passages or text_of(db, found.held[cid]))
         ]
         found.passages |= matching_passages(
-            db, new, found.understood, found.statistics, found.by_parts, text_of, found.question
+            db, new, found.parsed_query, found.statistics, found.by_parts, text_of, found.question
         )

@@ -20,7 +20,7 @@ _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]
 _WORDS_BEFORE, _WORDS = 2, 7
 _NEAR_CHARS = 200
 """A page opens at its title or a heading if the passage begins this soon behind it."""
-_MOST_WINDOW_CHARS = 4000
+_MAX_WINDOW_CHARS = 4000
 
 
 def words_around(text: str, start: int, end: int) -> str:
@@ -65,7 +65,7 @@ def first_mark(passage: Passage, text: str, begin: int) -> int:
     start, end = passage.marks[0] if passage.marks else (0, 0)
     lead = passage.text[:start].split()
     words = r"\s*".join(map(re.escape, lead)) + rf"\s*({re.escape(passage.text[start:end])})"
-    found = re.compile(words).search(text, begin, begin + _MOST_WINDOW_CHARS)
+    found = re.compile(words).search(text, begin, begin + _MAX_WINDOW_CHARS)
     return found.start(1) if found else begin
 
 

@@ -9,18 +9,18 @@ import zipfile
 from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
 
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
-from pknd.formats.capture.exports.netscape import MOST_BYTES, read_text
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.conversion import ConversionOutput
+from pknd.formats.capture.exports.netscape import MAX_BOOKMARK_FILE_BYTES, read_text
 from pknd.formats.capture.exports.zips import open_zip, read_entry, visible_files
 from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.parsed_content import CaptureError
 
 _UNREAD = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 
 
-def unfold_table(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_csv_bookmarks(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the bookmarks of a CSV export as note files. Yield the count so far."""
     try:
         yield from write_bookmarks(_bookmarks(path, out), out)
@@ -28,14 +28,14 @@ def unfold_table(path: Path, out: Unfolding) -> Generator[int, None, None]:
         raise CaptureError("damaged", f"{out.name} is damaged: {error}", "export it again") from None
 
 
-def _bookmarks(path: Path, out: Unfolding) -> Iterator[Bookmark]:
+def _bookmarks(path: Path, out: ConversionOutput) -> Iterator[Bookmark]:
     if not zipfile.is_zipfile(path):
         yield from _in_table(read_text(path, out.name))
         return
     with open_zip(path, out.name) as archive:
         for entry in visible_files(archive):
             if entry.filename.lower().endswith(".csv"):
-                data = read_entry(archive, entry, out.name, most_bytes=MOST_BYTES)
+                data = read_entry(archive, entry, out.name, most_bytes=MAX_BOOKMARK_FILE_BYTES)
                 yield from _in_table(data.decode("utf-8-sig", "replace"))
 
 

@@ -7,7 +7,7 @@ from collections.abc import Generator, Iterable, Sequence
 from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import dataclass
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, key_of
 from pknd.formats.capture.secrets.addresses import private_reason
 
 _WEB = ("http://", "https://")
@@ -28,7 +28,7 @@ class Bookmark:
     held_back: tuple[str, str] | None = None
 
 
-def write_bookmarks(bookmarks: Iterable[Bookmark], out: Unfolding) -> Generator[int, None, None]:
+def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Generator[int, None, None]:
     """Write bookmarks as note files, merging those with the same URL. Yield the count so far."""
     found: dict[str, Note] = {}
     others = 0

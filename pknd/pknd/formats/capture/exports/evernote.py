@@ -20,9 +20,9 @@ from typing import IO
 from xml.parsers import expat
 
 from pkn_protocol.media_types import suffix_for
-from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, href, key_of
 from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml, parsed_html
 from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
 
@@ -32,7 +32,7 @@ _FIELD_CHARS = 64 * 1024
 _ATTACHMENTS = "attachments"
 _TO_NOTE = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
 _NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
-_MOST_DAMAGES = 1000
+_MAX_XML_ERRORS = 1000
 """Limit on the XML errors skipped. Evernote itself writes some notes that are not well-formed."""
 _FIELDS = frozenset(
     {
@@ -67,9 +67,9 @@ class _Attachment:
     is_damaged: bool = False
 
 
-def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_evernote(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes of an Evernote notebook as Markdown files. Yield the count so far."""
-    reader = _Reader(notebook_of(path), out)
+    reader = _NotebookReader(notebook_of(path), out)
     start, line, around = 0, 1, b""
     with path.open("rb") as file, closing(reader):
         for damages in count():
@@ -81,7 +81,7 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
                 parser.buffer_text = False  # hands over the text before the damage
                 line += error.lineno - 1
                 file.seek(start + max(parser.ErrorByteIndex - len(around), 1))
-            found = _skip_to_field(file) if damages < _MOST_DAMAGES else None
+            found = _skip_to_field(file) if damages < _MAX_XML_ERRORS else None
             if found is None:
                 if not out.notes:
                     raise CaptureError("damaged", f"{out.name} is damaged at line {line}", "export it again")
@@ -93,7 +93,7 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
     reader.settle_keys()
 
 
-def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
+def _parser(reader: _NotebookReader, around: bytes) -> expat.XMLParserType:
     """Make an XML parser that passes tags and text to `reader`.
 
     To continue after an XML error, pass the tags that are still open as `around`, such as `<en-export>`.
@@ -106,7 +106,7 @@ def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
     return parser
 
 
-def _parse(file: IO[bytes], parser: expat.XMLParserType, out: Unfolding) -> Generator[int, None, None]:
+def _parse(file: IO[bytes], parser: expat.XMLParserType, out: ConversionOutput) -> Generator[int, None, None]:
     while data := file.read(_READ_BYTES):
         before = out.notes
         parser.Parse(data, False)
@@ -135,8 +135,8 @@ def notebook_of(path: Path) -> str:
     return re.sub(r"\s*\(\d{1,3}\)$", "", path.stem) or path.stem
 
 
-class _Reader:
-    def __init__(self, notebook: str, out: Unfolding) -> None:
+class _NotebookReader:
+    def __init__(self, notebook: str, out: ConversionOutput) -> None:
         self._notebook = notebook
         self._out = out
         self._open: list[str] = []

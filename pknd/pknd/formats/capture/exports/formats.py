@@ -8,11 +8,10 @@ from itertools import accumulate
 from pathlib import Path
 from zipfile import ZipFile
 
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import unpacked_at, zip_tree
 from pknd.formats.capture.exports.programs import CONFLUENCE_HTML, NOTES, XML_PROLOG, signs_of
-from pknd.formats.capture.exports.signs import Archive, Cut, Entry, Format, Program, Text
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.signs import Archive, Cut, Format, Program, Text, ZipEntryPattern
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.vault import is_notes
 from pknd.formats.capture.exports.zips import (
@@ -27,6 +26,7 @@ from pknd.formats.capture.exports.zips import (
     visible_files,
 )
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.parsed_content import CaptureError
 
 _TEXT_BYTES = 16 * 1024 * 1024
 _SEARCHED_BYTES = 1024 * 1024
@@ -38,7 +38,7 @@ _NOTE = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
 _TEXTS, _ARCHIVES = signs_of(Text), signs_of(Archive)
 
 
-def _refuse(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def _refuse(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     with open_zip(path, out.name):  # It says what is wrong.
         raise CaptureError("damaged", f"{out.name} is damaged", "export it again")
 
@@ -108,7 +108,7 @@ def _by_files(archive: ZipFile) -> Format | None:
         is_added = readable.folder.count("/") == len(notes) == 1 and "/" not in notes[0]
         if (is_added and known is CONFLUENCE_HTML) or not notes:
             return known
-    for _, sign in signs_of(Entry):
+    for _, sign in signs_of(ZipEntryPattern):
         if any(map(re.compile(sign.name).search, others)):
             return sign.format
     if known and not known.is_wiki:

@@ -12,9 +12,9 @@ from collections.abc import Generator, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, TRASH, Note, Unfolding, href
+from pknd.formats.capture.exports.conversion import MAX_ENTRIES, TRASH, ConversionOutput, Note, href
 from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
 from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
 
@@ -23,7 +23,7 @@ _ID = re.compile(r"[0-9a-f]{32}")
 _LINK = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
 _TEXT_BYTES = 64 * 1024 * 1024
 _COPY_BYTES = 1024 * 1024
-_MOST_LEVELS = 32
+_MAX_LEVELS = 32
 _HTML = "2"
 
 
@@ -41,7 +41,7 @@ class _Contents:
     def notebook(self, number: str) -> list[str]:
         """Return the names from the top notebook down to the one with the id `number`: ["Work", "Trips"]."""
         names: list[str] = []
-        while number in self.notebooks and len(names) < _MOST_LEVELS:
+        while number in self.notebooks and len(names) < _MAX_LEVELS:
             name, number = self.notebooks[number]
             names.insert(0, name)
         return names
@@ -60,13 +60,13 @@ def is_joplin(path: Path) -> bool:
         return False
 
 
-def unfold_joplin(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_joplin(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and attachments of a Joplin export as files. Yield the count of notes so far."""
     contents = _Contents()
     try:
         for member, archive in _members(path, out):
             if _is_text(member):
-                _survey(_read(archive, member), contents)
+                _index_entry(_read(archive, member), contents)
         for number, (title, notebook) in contents.notes.items():
             contents.paths[number] = out.place(contents.notebook(notebook), title, ".md")
         for member, archive in _members(path, out):
@@ -80,16 +80,16 @@ def unfold_joplin(path: Path, out: Unfolding) -> Generator[int, None, None]:
         raise CaptureError("damaged", f"{out.name} is damaged: {error}", "export it again") from None
 
 
-def _members(path: Path, out: Unfolding) -> Iterator[tuple[tarfile.TarInfo, tarfile.TarFile]]:
+def _members(path: Path, out: ConversionOutput) -> Iterator[tuple[tarfile.TarInfo, tarfile.TarFile]]:
     with tarfile.open(path, "r:") as archive:
         seen = 0
         while (member := archive.next()) is not None:
             # Else the archive remembers each of them.
             archive.members.clear()  # type: ignore[attr-defined]
             seen += 1
-            if seen > 2 * MOST_ENTRIES:
+            if seen > 2 * MAX_ENTRIES:
                 raise CaptureError(
-                    "too-large", f"{out.name} has more than {MOST_ENTRIES:,} entries", "export it in parts"
+                    "too-large", f"{out.name} has more than {MAX_ENTRIES:,} entries", "export it in parts"
                 )
             yield member, archive
 
@@ -117,7 +117,7 @@ def _field(line: str) -> tuple[str, str]:
     return name.strip(), value.strip()
 
 
-def _survey(text: str, contents: _Contents) -> None:
+def _index_entry(text: str, contents: _Contents) -> None:
     title, _, fields = _parted(text)
     number, parent = fields.get("id", ""), fields.get("parent_id", "")
     match fields.get("type_"):
@@ -137,7 +137,7 @@ def _is_trash(fields: dict[str, str]) -> bool:
     return fields.get("deleted_time", "0") not in ("", "0") or fields.get("is_conflict") == "1"
 
 
-def _write_note(text: str, contents: _Contents, out: Unfolding) -> None:
+def _write_note(text: str, contents: _Contents, out: ConversionOutput) -> None:
     title, body, fields = _parted(text)
     number = fields.get("id", "")
     path = contents.paths.get(number)
@@ -167,7 +167,7 @@ def _write_note(text: str, contents: _Contents, out: Unfolding) -> None:
     out.write_note(path, number, note)
 
 
-def _href(link: re.Match[str], beside: str, contents: _Contents, out: Unfolding) -> str:
+def _href(link: re.Match[str], beside: str, contents: _Contents, out: ConversionOutput) -> str:
     target = link[1]
     if target in contents.resources and target not in contents.paths:
         contents.paths[target] = _place_resource(target, "", contents, out)
@@ -175,12 +175,12 @@ def _href(link: re.Match[str], beside: str, contents: _Contents, out: Unfolding)
     return link[0] if found is None else href(found, beside) + (link[2] or "")
 
 
-def _place_resource(number: str, suffix: str, contents: _Contents, out: Unfolding) -> str:
+def _place_resource(number: str, suffix: str, contents: _Contents, out: ConversionOutput) -> str:
     return out.place(("attachments",), contents.resources[number] or f"{number}{suffix}")
 
 
 def _write_resource(
-    archive: tarfile.TarFile, member: tarfile.TarInfo, number: str, contents: _Contents, out: Unfolding
+    archive: tarfile.TarFile, member: tarfile.TarInfo, number: str, contents: _Contents, out: ConversionOutput
 ) -> None:
     if number not in contents.paths:
         suffix = PurePosixPath(member.name).suffix

@@ -6,13 +6,13 @@ import json
 import zipfile
 from typing import Any
 
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.zips import read_entry
 
 Fields = dict[str, Any]
 
 
-def read_fields(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: Unfolding) -> Fields | None:
+def read_fields(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: ConversionOutput) -> Fields | None:
     """Parse a file in a zip as a JSON object. If it is invalid, tell the user via `out` and return None."""
     try:
         return fields_in(json.loads(read_entry(archive, entry, out.name), strict=False))

@@ -15,18 +15,26 @@ from pathlib import Path
 from posixpath import basename, dirname, splitext
 from typing import IO
 
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.conversion import (
+    STRAYS,
+    TRASH,
+    ConversionOutput,
+    Note,
+    href,
+    key_of,
+    title_in,
+)
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import STRAYS, TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, visible_files
+from pknd.formats.capture.parsed_content import CaptureError
 
 KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
 _READ_BYTES = 1024 * 1024
-_MOST_ENTRIES = 200_000
+_MAX_ENTRIES = 200_000
 _SEARCHED_BYTES = 256 * 1024 * 1024
 """Maximum bytes of a Takeout archive searched for a Keep note. An archive of photos may be 50 GB."""
-_MOST_RATIO = 300
+_MAX_COMPRESSION_RATIO = 300
 _FILES_TRIED = 3
 """Maximum number of JSON files examined per folder, since Google Photos has one for every picture."""
 
@@ -55,12 +63,14 @@ def keep_folder_in_tgz(path: Path) -> str | None:
     return None
 
 
-def unfold_keep_tgz(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Repack a Google Keep .tgz as a zip, and write its notes as files. Yield the count so far."""
     folder, repacked = keep_folder_in_tgz(path), out.folder / ".repacked"
     try:
         with zipfile.ZipFile(repacked, "x") as archive:
-            for name, file in _files(path, max(_SEARCHED_BYTES, _MOST_RATIO * path.stat().st_size)):
+            for name, file in _files(
+                path, max(_SEARCHED_BYTES, _MAX_COMPRESSION_RATIO * path.stat().st_size)
+            ):
                 # Files of other services stay empty: they are only counted.
                 with archive.open(name, "w", force_zip64=True) as entry:
                     while dirname(name) == folder and (data := file.read(_READ_BYTES)):
@@ -70,7 +80,7 @@ def unfold_keep_tgz(path: Path, out: Unfolding) -> Generator[int, None, None]:
     except _DAMAGE as error:
         raise CaptureError("damaged", f"{out.name} cannot be read: {error}", "export it as a zip") from None
     else:
-        yield from unfold_keep(repacked, out)
+        yield from convert_keep(repacked, out)
     finally:
         repacked.unlink(missing_ok=True)
 
@@ -79,7 +89,7 @@ def _files(path: Path, most_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
     with _Unpacked(path) as unpacked, tarfile.open(fileobj=unpacked, mode="r:", errors="replace") as archive:
         for number, member in enumerate(archive):
             if (
-                number > _MOST_ENTRIES
+                number > _MAX_ENTRIES
                 or member.offset_data + member.size > most_bytes
                 or len(member.name) > 4096
             ):
@@ -100,7 +110,7 @@ def _keep_folder(archive: zipfile.ZipFile) -> str | None:
     return None
 
 
-def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_keep(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
     with open_export(path, out) as archive:
         folder, files = _keep_folder(archive), visible_files(archive)
@@ -145,7 +155,9 @@ def _note(fields: Fields) -> Note:
 class _Attachments:
     """Attachments in a Google Keep archive. Each is extracted when a note first refers to it."""
 
-    def __init__(self, archive: zipfile.ZipFile, entries: list[zipfile.ZipInfo], out: Unfolding) -> None:
+    def __init__(
+        self, archive: zipfile.ZipFile, entries: list[zipfile.ZipInfo], out: ConversionOutput
+    ) -> None:
         self._archive, self._out = archive, out
         files = {
             basename(one.filename): one for one in entries if not one.filename.endswith((".json", ".html"))

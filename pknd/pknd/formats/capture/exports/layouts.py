@@ -17,7 +17,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
-from pknd.formats.capture.exports.signs import Layout, Program
+from pknd.formats.capture.exports.signs import ExportLayout, Program
 from pknd.formats.capture.exports.unpacked import entries_in, read_head
 from pknd.formats.capture.exports.zips import GZIP_MARK, HEAD_BYTES, head_text, is_visible, visible_files
 from pknd.formats.capture.files.unreadable import is_foreign
@@ -27,12 +27,12 @@ _TRIED = 3
 """Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
 _TRIED_LATER = 50
 """The same for a layout's further marks, which few folders reach."""
-_MOST_WRAPPERS = 3
-_MOST_COUNTED = 5000
+_MAX_WRAPPER_FOLDERS = 3
+_MAX_COUNTED_NAMES = 5000
 _WRITTEN = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
 _OWN_NOTES = (".obsidian", NOTE_NAME)
 """Marks of a folder whose pages are the user's own notes by now, whichever program named them."""
-_LAYOUTS = signs_of(Layout)
+_LAYOUTS = signs_of(ExportLayout)
 _ANY_MARK = re.compile("|".join(sorted({layout.marks[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
 
 
@@ -41,7 +41,7 @@ class Found:
     """Export in `folder`. Its layout names the `members`, and it takes the `others` for lying beside them."""
 
     program: Program
-    layout: Layout
+    layout: ExportLayout
     folder: str
     members: frozenset[str]
     others: frozenset[str]
@@ -82,7 +82,7 @@ class Tree:
 
     def export_at(self, folder: str) -> Found | None:
         """Find the export that fills a folder, or a subfolder that is its only entry. Blocking."""
-        for _ in range(_MOST_WRAPPERS + 1):
+        for _ in range(_MAX_WRAPPER_FOLDERS + 1):
             if found := self.exports_in(folder):
                 return next((one for one in found if one.is_alone), None)
             if len(names := list(filter(is_visible, self.names_in(folder)))) != 1:
@@ -90,13 +90,15 @@ class Tree:
             folder += f"{names[0]}/"
         return None
 
-    def exports_below(self, folder: str = "", levels: int = _MOST_WRAPPERS) -> Iterator[Found]:
+    def exports_below(self, folder: str = "", levels: int = _MAX_WRAPPER_FOLDERS) -> Iterator[Found]:
         """Find the exports in a folder and its subfolders, each before those within it. Blocking."""
         yield from self.exports_in(folder)
         for name in sorted(self.names_in(folder)) if levels else ():
             yield from self.exports_below(f"{folder}{name}/", levels - 1)
 
-    def _fills(self, folder: str, layout: Layout, members: Collection[str], others: Collection[str]) -> bool:
+    def _fills(
+        self, folder: str, layout: ExportLayout, members: Collection[str], others: Collection[str]
+    ) -> bool:
         """Tell whether a folder is an export's own. If not, the export has strayed among the user's notes."""
         own = self._names_below(folder, members)
         notes = (name for name in self._names_below(folder, others) if name.lower().endswith(_WRITTEN))
@@ -109,12 +111,14 @@ class Tree:
     def _names_below(self, folder: str, names: Iterable[str]) -> Iterator[str]:
         """Yield the names of some entries of a folder and of those within them, level by level."""
         found = [(folder, name) for name in sorted(names)]
-        for above, name in islice(found, _MOST_COUNTED):
+        for above, name in islice(found, _MAX_COUNTED_NAMES):
             yield name
             inner = f"{above}{name}/"
             found += ((inner, one) for one in sorted(self.names_in(inner)) if is_visible(one))
 
-    def _marked(self, folder: str, names: Iterable[str], layout: Layout, errors: list[OSError]) -> list[str]:
+    def _marked(
+        self, folder: str, names: Iterable[str], layout: ExportLayout, errors: list[OSError]
+    ) -> list[str]:
         """List the paths that have a layout's marks, or none if a mark is missing."""
         found: list[str] = []
         for pattern, content in layout.marks:
@@ -184,7 +188,7 @@ def zip_tree(archive: ZipFile) -> Tree:
     folders = defaultdict[str, set[str]](set)
     for name in files:
         folder = ""
-        for part in name.split("/")[: 2 * (_MOST_WRAPPERS + 1)]:
+        for part in name.split("/")[: 2 * (_MAX_WRAPPER_FOLDERS + 1)]:
             folders[folder].add(part)
             folder += f"{part}/"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator
 from pathlib import Path
 
-from pknd.formats.capture.exports.unfolding import Unfolding, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.xml_stream import xml_entries
 from pknd.formats.capture.exports.zips import head_of, visible_files
@@ -22,7 +22,7 @@ _MACHINERY = ("8", "10", "828")
 _DRAFT = "118"
 
 
-def unfold_mediawiki(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_mediawiki(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the pages of a MediaWiki XML dump as wikitext files. Yield the count of pages so far."""
     out.family = "mediawiki"
     with open_export(path, out) as archive:
@@ -52,7 +52,7 @@ def unfold_mediawiki(path: Path, out: Unfolding) -> Generator[int, None, None]:
                     yield out.notes
 
 
-def _write(out: Unfolding, site: str, page: list[str], text: str | None) -> None:
+def _write(out: ConversionOutput, site: str, page: list[str], text: str | None) -> None:
     title, namespace, number = page
     if namespace in _MACHINERY or text is None:
         out.omissions.add(_SUPPRESSED if text is None else _OTHER_PAGES, title)

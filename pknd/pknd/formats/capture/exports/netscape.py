@@ -7,12 +7,12 @@ from collections.abc import Generator, Iterator
 from pathlib import Path
 
 from pkn_protocol.text.encodings import decode_html
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.conversion import ConversionOutput
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.entities import unescape
 
-MOST_BYTES = 256 * 1024 * 1024
+MAX_BOOKMARK_FILE_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
 _TAG = re.compile(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
@@ -34,7 +34,7 @@ _ROOT_MARKS = ("personal_toolbar_folder", "unfiled_bookmarks_folder")
 _READING_LIST = "com.apple.readinglist"
 
 
-def unfold_html_bookmarks(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_html_bookmarks(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the bookmarks of an HTML export as note files. Yield the count so far."""
     yield from write_bookmarks(_bookmarks(read_text(path, out.name)), out)
 
@@ -45,7 +45,7 @@ def read_text(path: Path, name: str) -> str:
     Raises:
         CaptureError: it is too large.
     """
-    if path.stat().st_size > MOST_BYTES:
+    if path.stat().st_size > MAX_BOOKMARK_FILE_BYTES:
         raise CaptureError("too-large", f"{name} is larger than 256 MiB", "export fewer bookmarks at once")
     return decode_html(path.read_bytes(), None)
 

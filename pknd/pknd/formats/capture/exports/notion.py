@@ -18,6 +18,7 @@ from unicodedata import normalize
 from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
+from pknd.formats.capture.exports.conversion import ConversionOutput, href, key_of
 from pknd.formats.capture.exports.notion_html import page_in_html
 from pknd.formats.capture.exports.notion_markup import (
     ID,
@@ -27,7 +28,6 @@ from pknd.formats.capture.exports.notion_markup import (
     with_callouts,
     with_property_table,
 )
-from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -42,7 +42,7 @@ _PAGE = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]
 _VALUE = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
 _TABLE_BYTES = 4 * 1024 * 1024
 """So much of a database is read for its page."""
-_MOST_ROWS, _TABLE_CHARS = 1000, 200_000
+_MAX_ROWS, _TABLE_CHARS = 1000, 200_000
 """A page with a longer table is too slow to edit."""
 _PRIVATE_ROWS = OmissionKind(
     "row of a database", "rows of databases", "left out of the table, because the row's page may be private"
@@ -59,7 +59,7 @@ _PAGES = (".md", ".html")
 _PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
 
 
-def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Notion export's pages, tables and attachments as files. Yield the count of pages so far."""
     with ExitStack() as opened:
         archives = [opened.enter_context(open_export(path, out))]
@@ -82,7 +82,7 @@ def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
 class _Workspace:
     """Writer of an export's files, which it knows by their names in the zip."""
 
-    def __init__(self, entries: dict[str, tuple[ZipFile, ZipInfo]], out: Unfolding) -> None:
+    def __init__(self, entries: dict[str, tuple[ZipFile, ZipInfo]], out: ConversionOutput) -> None:
         # A database has one table as it was shown, and one with all rows. Links name the first.
         views = {
             name: whole for name in entries if (whole := f"{name.removesuffix('.csv')}_all.csv") in entries
@@ -242,7 +242,7 @@ class _Workspace:
             text = file.read(_TABLE_BYTES).decode("utf-8-sig", "replace")
         # The limit holds for the whole process, so it is only ever raised.
         csv.field_size_limit(max(csv.field_size_limit(), _TABLE_BYTES))
-        return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MOST_ROWS + 2))
+        return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MAX_ROWS + 2))
 
     def _page(self, name: str, *, is_final: bool = True) -> str:
         """Convert a page. One with rows of a database is converted again, and reported when it `is_final`."""
@@ -300,7 +300,7 @@ class _Workspace:
                 first = f"[{first}]({href(self._likeliest(namesakes, values), path)})"
             cells = (linked_value(one, partial(self._knows, name), document_text) for one in values)
             row = table_row([first, *(self._relinked(one, name) for one in cells)])
-            if number >= _MOST_ROWS or len(text) + len(row) > _TABLE_CHARS:
+            if number >= _MAX_ROWS or len(text) + len(row) > _TABLE_CHARS:
                 self._out.omissions.add(_LONG_TABLES, _title(name))
                 text += "\n*The table shows only the first rows.*\n"
                 break

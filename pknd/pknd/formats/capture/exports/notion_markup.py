@@ -19,9 +19,9 @@ _RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&
 _PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
 _ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
 _ASIDE = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_ICON.pattern})?)")
-_MOST_LEVELS = 20
+_MAX_CALLOUT_DEPTH = 20
 """Of callouts within callouts. Each level lengthens every line."""
-_MOST_PROPERTIES = 500
+_MAX_PROPERTIES = 500
 """Of a database in Notion."""
 _FIELD_CHARS = 1000
 """Of a property in the front matter, which has a limit."""
@@ -59,7 +59,7 @@ def with_property_table(text: str, columns: Collection[str], knows: Knows) -> st
     title, *paragraphs = text.split("\n\n")
     values: dict[str, list[str]] = {}
     used = 0
-    odd = [one for one in columns if ": " in one][:_MOST_PROPERTIES]
+    odd = [one for one in columns if ": " in one][:_MAX_PROPERTIES]
 
     def column_of(line: str) -> str | None:
         name = next((one for one in odd if line.startswith(f"{one}: ")), line.partition(": ")[0])
@@ -120,7 +120,7 @@ def with_callouts(text: str) -> str:
             lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
             line = line[icon.end() :]
         bare, is_first = "" if number in code else line.strip(), False
-        if bare == "<aside>" and len(opened) <= _MOST_LEVELS:
+        if bare == "<aside>" and len(opened) <= _MAX_CALLOUT_DEPTH:
             more, is_first = line[: line.index("<")], True
             opened.append((indent + more, f"{marks}{more}> "))
             lines += (f"{marks}{more}> [!note]", f"{marks}{more}>")

@@ -6,14 +6,14 @@ import json
 from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
 
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.netscape import read_text
-from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.parsed_content import CaptureError
 
 
-def unfold_pinboard(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_pinboard(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the bookmarks of a Pinboard export as note files. Yield the count so far."""
     text = read_text(path, out.name).strip()
     entries = _in_xml(text, out.name) if text.startswith("<") else _in_json(text, out.name)

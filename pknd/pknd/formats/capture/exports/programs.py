@@ -9,21 +9,29 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from pknd.formats.capture.exports.bookmark_tables import unfold_table
-from pknd.formats.capture.exports.confluence.dump_export import unfold_csv, unfold_xml
-from pknd.formats.capture.exports.confluence.html_export import unfold_html
-from pknd.formats.capture.exports.evernote import unfold_evernote
-from pknd.formats.capture.exports.joplin import is_joplin, unfold_joplin
-from pknd.formats.capture.exports.keep import KEEP_NOTE, keep_folder_in_tgz, unfold_keep, unfold_keep_tgz
-from pknd.formats.capture.exports.mediawiki import unfold_mediawiki
-from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
-from pknd.formats.capture.exports.notion import unfold_notion
-from pknd.formats.capture.exports.pinboard import unfold_pinboard
-from pknd.formats.capture.exports.signs import Archive, Cut, Entry, Format, Layout, Program, Text
-from pknd.formats.capture.exports.simplenote import unfold_simplenote
-from pknd.formats.capture.exports.team import unfold_team
-from pknd.formats.capture.exports.textbundles import unfold_textbundles
-from pknd.formats.capture.exports.vault import unfold_vault
+from pknd.formats.capture.exports.bookmark_tables import convert_csv_bookmarks
+from pknd.formats.capture.exports.confluence.dump_export import convert_confluence_csv, convert_confluence_xml
+from pknd.formats.capture.exports.confluence.html_export import convert_confluence_html
+from pknd.formats.capture.exports.evernote import convert_evernote
+from pknd.formats.capture.exports.joplin import convert_joplin, is_joplin
+from pknd.formats.capture.exports.keep import KEEP_NOTE, convert_keep, convert_keep_tgz, keep_folder_in_tgz
+from pknd.formats.capture.exports.mediawiki import convert_mediawiki
+from pknd.formats.capture.exports.netscape import convert_html_bookmarks
+from pknd.formats.capture.exports.notion import convert_notion
+from pknd.formats.capture.exports.pinboard import convert_pinboard
+from pknd.formats.capture.exports.signs import (
+    Archive,
+    Cut,
+    ExportLayout,
+    Format,
+    Program,
+    Text,
+    ZipEntryPattern,
+)
+from pknd.formats.capture.exports.simplenote import convert_simplenote
+from pknd.formats.capture.exports.team import convert_team
+from pknd.formats.capture.exports.textbundles import convert_textbundles
+from pknd.formats.capture.exports.vault import convert_vault
 from pknd.formats.capture.exports.zips import GZIP_MARK
 
 _Sign = TypeVar("_Sign")
@@ -53,53 +61,57 @@ def _columns(*names: str) -> str:
 
 
 def _table(program: str, *columns: str) -> Text:
-    known = Format(f"{program} export", program.lower(), "bookmark", unfold_table)
+    known = Format(f"{program} export", program.lower(), "bookmark", convert_csv_bookmarks)
     return Text(_columns("title", "url", *columns), known)
 
 
 def _bookmarks(program: str, mark: str, what: str = "export", start: str = _NETSCAPE) -> Text:
-    known = Format(f"{program} {what}", program.lower(), "bookmark", unfold_html_bookmarks)
+    known = Format(f"{program} {what}", program.lower(), "bookmark", convert_html_bookmarks)
     return Text(f"(?i)(?={start}).*?(?:{mark})", known)
 
 
-def _files(name: str, content: str, *members: str, descriptor: str = "") -> Layout:
-    return Layout(((name, content),), members, descriptor=descriptor)
+def _files(name: str, content: str, *members: str, descriptor: str = "") -> ExportLayout:
+    return ExportLayout(((name, content),), members, descriptor=descriptor)
 
 
-def _dump(known: Format, *marks: tuple[str, str]) -> Layout:
+def _dump(known: Format, *marks: tuple[str, str]) -> ExportLayout:
     members = (_DESCRIPTOR, r"entities\.xml|\w+\.csv(?:\.gz)?|plugin-data")
     folders = (f"{_ATTACHED}|v4", r"config/ehcache\.xml", "whiteboards/data")
-    return Layout(marks, members + folders, known, rf"{_DESCRIPTOR}|attachments|bodycontent\.csv.*")
+    return ExportLayout(marks, members + folders, known, rf"{_DESCRIPTOR}|attachments|bodycontent\.csv.*")
 
 
-def _space(page: str, *beside: str) -> Layout:
+def _space(page: str, *beside: str) -> ExportLayout:
     frame = _all("id=.main-header", "id=.title-text", r"(?:styles/site\.css|aui-theme-default|by Confluence)")
-    return Layout(
+    return ExportLayout(
         ((page, frame), *((path, "") for path in beside)), (r".*\.html", *_ASSETS), CONFLUENCE_HTML, ".*"
     )
 
 
-def _notion(*paths: str) -> Layout:
+def _notion(*paths: str) -> ExportLayout:
     members = (r"index\.html|.* [0-9a-f]{32}",)
-    return Layout(
+    return ExportLayout(
         tuple((path, "") for path in paths), members, _NOTION, pages=r".*(?:\.md|[0-9a-f]{32}\.html)"
     )
 
 
-NOTES = Format("Archive of notes", "notes", "note", unfold_vault, is_folder=True)
-_OBSIDIAN = Format("Obsidian vault", "obsidian", "note", partial(unfold_vault, is_known=True), is_folder=True)
-CONFLUENCE_HTML = Format("Confluence HTML export", "confluence", "page", unfold_html, is_wiki=True)
-_XML = Format("Confluence XML export", "confluence", "page", unfold_xml, is_wiki=True)
-_CSV = Format("Confluence CSV export", "confluence", "page", unfold_csv, is_wiki=True)
-_TEAM = Format("Team export", "team", "page", unfold_team, is_wiki=True)
-_MEDIAWIKI = Format("MediaWiki dump", "mediawiki", "page", unfold_mediawiki, is_wiki=True)
-_EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote, has_ids=False)
-_JOPLIN = Format("Joplin export", "joplin", "note", unfold_joplin)
-_NOTION = Format("Notion export", "notion", "page", unfold_notion)
-_PINBOARD = Format("Pinboard export", "pinboard", "bookmark", unfold_pinboard)
-_KEEP = Format("Google Keep export", "keep", "note", unfold_keep, has_ids=False)
-_SIMPLENOTE = Format("Simplenote export", "simplenote", "note", unfold_simplenote)
-_BUNDLES = Format("Archive of TextBundles", "textbundle", "note", unfold_textbundles)
+NOTES = Format("Archive of notes", "notes", "note", convert_vault, is_folder=True)
+_OBSIDIAN = Format(
+    "Obsidian vault", "obsidian", "note", partial(convert_vault, is_known=True), is_folder=True
+)
+CONFLUENCE_HTML = Format(
+    "Confluence HTML export", "confluence", "page", convert_confluence_html, is_wiki=True
+)
+_XML = Format("Confluence XML export", "confluence", "page", convert_confluence_xml, is_wiki=True)
+_CSV = Format("Confluence CSV export", "confluence", "page", convert_confluence_csv, is_wiki=True)
+_TEAM = Format("Team export", "team", "page", convert_team, is_wiki=True)
+_MEDIAWIKI = Format("MediaWiki dump", "mediawiki", "page", convert_mediawiki, is_wiki=True)
+_EVERNOTE = Format("Evernote export", "evernote", "note", convert_evernote, has_ids=False)
+_JOPLIN = Format("Joplin export", "joplin", "note", convert_joplin)
+_NOTION = Format("Notion export", "notion", "page", convert_notion)
+_PINBOARD = Format("Pinboard export", "pinboard", "bookmark", convert_pinboard)
+_KEEP = Format("Google Keep export", "keep", "note", convert_keep, has_ids=False)
+_SIMPLENOTE = Format("Simplenote export", "simplenote", "note", convert_simplenote)
+_BUNDLES = Format("Archive of TextBundles", "textbundle", "note", convert_textbundles)
 
 _CHATS = "direct messages and private channels"
 _DESCRIPTOR = r"exportDescriptor\.properties(?:\.gz)?"
@@ -118,7 +130,10 @@ _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:grou
 
 _PROGRAMS = (
     Program(
-        "pkn", Layout(((r"pkn-team\.json", ""),), (".*",), _TEAM), Cut("pkn-team"), holds="a team's pages"
+        "pkn",
+        ExportLayout(((r"pkn-team\.json", ""),), (".*",), _TEAM),
+        Cut("pkn-team"),
+        holds="a team's pages",
     ),
     Program(
         "Confluence",
@@ -134,7 +149,7 @@ _PROGRAMS = (
         _space(r"index\.html"),
         # A single page that was saved from Confluence is an ordinary file.
         *(_space(r"(?:.*_)?\d+\.html", path) for path in _ASSETS),
-        Layout(((r".*\.xml", _entities),), (), _XML),
+        ExportLayout(((r".*\.xml", _entities),), (), _XML),
         # While an export is being unpacked in a followed folder, any part may be the first.
         _files(rf"{_ATTACHED}/\d+/\d+", "."),
         _files(r"(?:AO_[0-9A-F]{6}_\w+|bodycontent|content_perm(?:_set)?)\.csv(?:\.gz)?", ""),
@@ -169,21 +184,21 @@ _PROGRAMS = (
     Program(
         "Simplenote",
         Text(_notes := _json("activeNotes")),
-        Layout(((r"source/notes\.json", _notes),), (r"trash|.*\.txt",), _SIMPLENOTE, "source"),
+        ExportLayout(((r"source/notes\.json", _notes),), (r"trash|.*\.txt",), _SIMPLENOTE, "source"),
         Cut(r"source/notes\.json"),
         holds="trash",
     ),
     Program(
         "Google Keep",
         Text(_note := rf"\A{KEEP_NOTE.pattern}"),
-        Layout(
+        ExportLayout(
             ((r".*\.json", _note),),
             (rf".*\.(?:json|html)|Labels\.txt|{_MEDIA}",),
             _KEEP,
             r"Labels\.txt",
             is_uniform=True,
         ),
-        Archive(GZIP_MARK, keep_folder_in_tgz, replace(_KEEP, unfold=unfold_keep_tgz)),
+        Archive(GZIP_MARK, keep_folder_in_tgz, replace(_KEEP, convert=convert_keep_tgz)),
         holds="trash",
     ),
     Program(
@@ -195,7 +210,7 @@ _PROGRAMS = (
     Program(
         "Slack",
         Text(_json("type", "message", "ts", "text")),
-        Layout(
+        ExportLayout(
             (
                 (r"(?:channels|dms|groups|mpims|users|org_users)\.json", r"\A\s*\["),
                 (f".*/{_DAY}", r'"ts"\s*:'),
@@ -293,7 +308,9 @@ _PROGRAMS = (
     Program(
         "Google Takeout",
         # Drive's files and photos are the user's ordinary ones.
-        Layout(((r"archive_browser\.html", "Google"),), (r"(?!Drive$|Google [PF]h?otos$).*",), foreign=".*"),
+        ExportLayout(
+            ((r"archive_browser\.html", "Google"),), (r"(?!Drive$|Google [PF]h?otos$).*",), foreign=".*"
+        ),
         Cut("Takeout/"),
         holds="mail and chats",
     ),
@@ -302,15 +319,15 @@ _PROGRAMS = (
         _notion(_page := r".* [0-9a-f]{32}(?:_all)?\.(?:md|html|csv)"),
         _notion(r"index\.html|Private & Shared", f".*/{_page}"),
         _notion(r"(?:.*_)?Export(?:Block-.+|-.+-Part-\d+|-[0-9a-f-]{36})\.zip"),
-        Entry(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$", _NOTION),
+        ZipEntryPattern(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$", _NOTION),
         Cut("ExportBlock-|Export-[0-9a-f]{8}| [0-9a-f]{32}"),
     ),
-    Program("Obsidian", Entry(r"(?:^|/)\.obsidian/", _OBSIDIAN), Cut(r"\.obsidian/")),
+    Program("Obsidian", ZipEntryPattern(r"(?:^|/)\.obsidian/", _OBSIDIAN), Cut(r"\.obsidian/")),
     Program(
         "Bear or Ulysses",
-        Entry(r"\.textbundle/text\.", _BUNDLES),
+        ZipEntryPattern(r"\.textbundle/text\.", _BUNDLES),
         _files(r"info\.json", _all("shinyfrog", r'"(?:trashed|locked|encrypted)"\s*:\s*(?:1|true)'), ".*"),
-        Layout(
+        ExportLayout(
             ((r".*\.textbundle/text\..*", ""),),
             (r"(?:backup|tags)\.json",),
             _BUNDLES,

@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator
 from pathlib import Path
 
 from pkn_protocol.values import value_class
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.conversion import ConversionOutput
 
 
 @value_class
@@ -19,7 +19,7 @@ class Format:
     name: str
     place: str  # The program's name in the paths under which imported entries are remembered.
     entry: str  # The word for one entry, such as "note".
-    unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
+    convert: Callable[[Path, ConversionOutput], Generator[int, None, None]]
     has_ids: bool = True  # If not, different notes of two exports may get the same key.
     is_wiki: bool = False  # Its folders are parent pages, and make no tags.
     is_folder: bool = False  # It is the user's own folder in a zip, so its files need no link.
@@ -34,7 +34,7 @@ class Text:
 
 
 @value_class
-class Entry:
+class ZipEntryPattern:
     """Regex that is found in the name of one entry of a zip."""
 
     name: str
@@ -58,7 +58,7 @@ class Archive:
 
 
 @value_class
-class Layout:
+class ExportLayout:
     """Files that identify an export in a folder or a zip. A path is one regex per level, joined by "/".
 
     The export takes all other files of its folder if it has a `descriptor`, or is most of that folder.
@@ -78,6 +78,9 @@ class Program:
     """Program with the signs of its exports, which may have the private things that `holds` names."""
 
     def __init__(
-        self, name: str, *signs: Text | Entry | Cut | Archive | Layout, holds: str = "private notes"
+        self,
+        name: str,
+        *signs: Text | ZipEntryPattern | Cut | Archive | ExportLayout,
+        holds: str = "private notes",
     ) -> None:
         self.name, self.signs, self.holds = name, signs, holds

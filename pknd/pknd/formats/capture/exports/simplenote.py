@@ -6,8 +6,16 @@ import re
 from collections.abc import Generator
 from pathlib import Path
 
+from pknd.formats.capture.exports.conversion import (
+    STRAYS,
+    TRASH,
+    ConversionOutput,
+    Note,
+    href,
+    key_of,
+    title_in,
+)
 from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import STRAYS, TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import visible_files
 from pknd.formats.capture.fields.dates import moment_of
@@ -15,7 +23,7 @@ from pknd.formats.capture.fields.dates import moment_of
 _LINK = re.compile(r"simplenote://note/([\w-]+)")
 
 
-def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_simplenote(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes of a Simplenote export as Markdown files. Yield the count so far."""
     with open_export(path, out, needed=(".json",)) as archive:
         fields = None

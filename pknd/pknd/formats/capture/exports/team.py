@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Generator
 from pathlib import Path
 
-from pknd.formats.capture.exports.team_index import INDEX_NAME, MOST_INDEX_BYTES, read_index
-from pknd.formats.capture.exports.unfolding import Unfolding, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, key_of
+from pknd.formats.capture.exports.team_index import INDEX_NAME, MAX_INDEX_BYTES, read_index
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
 from pknd.formats.capture.notes.export_notes import NOTE_NAME, parse_note, read_note
@@ -24,19 +24,19 @@ _ADDED = OmissionKind(
 _ABSENT = OmissionKind("file that the export lists", "files that the export lists", "missing or ignored")
 
 
-def unfold_team(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Copy the files that the outermost index lists. Yield the count of pages so far."""
     with open_export(path, out, needed=(INDEX_NAME,)) as archive:
         entries = {entry.filename: entry for entry in visible_files(archive)}
         tops = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]
         top = min(tops, key=len, default="")
         entry = entries.pop(top + INDEX_NAME, None)
-        data = read_entry(archive, entry, out.name, most_bytes=MOST_INDEX_BYTES) if entry else b""
+        data = read_entry(archive, entry, out.name, most_bytes=MAX_INDEX_BYTES) if entry else b""
         out.team = index = read_index(data, out.name)
         hidden = {one.filename: one for one in archive.infolist() if one.filename.endswith(NOTE_NAME)}
         for folder in {name[: name.rfind("/") + 1] for name in index.files}:
             if entry := hidden.get(top + folder + NOTE_NAME):
-                note = parse_note(read_entry(archive, entry, out.name, most_bytes=MOST_INDEX_BYTES))
+                note = parse_note(read_entry(archive, entry, out.name, most_bytes=MAX_INDEX_BYTES))
             else:
                 note = read_note(path / top / folder)
             out.origins |= {

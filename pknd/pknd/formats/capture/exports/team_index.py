@@ -10,11 +10,11 @@ from pkn_protocol.control.comments import Quote
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, is_rank, path_problem
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.parsed_content import CaptureError
 
 INDEX_NAME = "pkn-team.json"
-MOST_INDEX_BYTES = 128 * 1024 * 1024
+MAX_INDEX_BYTES = 128 * 1024 * 1024
 """Enough for 100,000 pages with a few comments each."""
 EXPORTED_AUDIENCE = "the exported team"
 """The audience that its files state. No team has this name, so a file by itself stays private."""

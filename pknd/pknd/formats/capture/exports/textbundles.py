@@ -8,8 +8,8 @@ from collections import defaultdict
 from collections.abc import Generator, Mapping
 from pathlib import Path, PurePosixPath
 
+from pknd.formats.capture.exports.conversion import TRASH, ConversionOutput, Note, key_of
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
 from pknd.formats.capture.fields.dates import moment_of
@@ -19,7 +19,7 @@ _ASSETS = "assets/"
 _TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 
-def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_textbundles(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and assets of TextBundles as files. Yield the count of notes so far."""
     with open_export(path, out, needed=("info.json",)) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
@@ -44,7 +44,11 @@ def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]
 
 
 def _write_bundle(
-    archive: zipfile.ZipFile, name: str, files: Mapping[str, zipfile.ZipInfo], bear: Fields, out: Unfolding
+    archive: zipfile.ZipFile,
+    name: str,
+    files: Mapping[str, zipfile.ZipInfo],
+    bear: Fields,
+    out: ConversionOutput,
 ) -> None:
     source = next((entry for within, entry in files.items() if within.startswith("text.")), None)
     if source is None:

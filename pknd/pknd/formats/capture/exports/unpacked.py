@@ -13,7 +13,7 @@ from zipfile import ZipFile, ZipInfo
 
 from pkn_protocol.control.work import IgnoredFile
 from pkn_system import system
-from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
+from pknd.formats.capture.exports.conversion import MAX_ENTRIES, ConversionOutput
 from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_visible, open_zip, too_many
 from pknd.formats.capture.files.ignore_rules import rules_above
 from pknd.formats.capture.files.reading import shown
@@ -36,7 +36,7 @@ def entries_in(folder: str) -> dict[str, os.DirEntry[str]]:
 
 
 @contextmanager
-def open_export(path: Path, out: Unfolding, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
+def open_export(path: Path, out: ConversionOutput, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
     """Open another program's export as a `ZipFile`.
 
     `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
@@ -72,7 +72,9 @@ class _File(ZipInfo):
 class _Folder(ZipFile):
     """Adapter that reads the `members` of a folder as if they were a `ZipFile`. Links are not followed."""
 
-    def __init__(self, top: str, members: Container[str], out: Unfolding, needed: tuple[str, ...]) -> None:
+    def __init__(
+        self, top: str, members: Container[str], out: ConversionOutput, needed: tuple[str, ...]
+    ) -> None:
         self.fp, self._files, rules = None, dict[str, _File](), rules_above(top)
         waiting = [("", top, rules.for_named(top))]
         while waiting:
@@ -94,7 +96,7 @@ class _Folder(ZipFile):
                     self._files[file.filename] = file
                 elif is_folder and system.mark_of(entry) != "link":
                     waiting.append((f"{above}{key}/", entry.path, rules))
-            if len(self._files) > MOST_ENTRIES:
+            if len(self._files) > MAX_ENTRIES:
                 raise too_many(out.name)
         self.filelist = list(self._files.values())
 

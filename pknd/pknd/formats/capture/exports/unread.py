@@ -10,7 +10,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
-from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.formats import recognise, recognise_text
 from pknd.formats.capture.exports.keep import KEEP_NOTE
 from pknd.formats.capture.exports.layouts import Found, zip_tree
@@ -27,6 +26,7 @@ from pknd.formats.capture.exports.zips import (
 )
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 
 _ARCHIVE = re.compile(
     rb"""PK(?:\x03\x04|\x07\x08) | 7z\xbc\xaf | Rar!\x1a | MSCF\0 | xar!\0 | !<arch>\n | StuffIt\ \( | MSWIM\0
@@ -43,15 +43,15 @@ _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\
 """Regex for a first line that rules out an export, so that most notes skip the format detection."""
 
 
-def with_archive_private(captured: Captured, path: Path) -> Captured:
+def with_archive_private(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Make a file private if it is an archive or an export, with a warning that says why. Blocking."""
-    if captured.audience is not None:
-        return captured
-    head = read_head(path) if captured.data is None else captured.data[:HEAD_BYTES]
-    if captured.media_type == "text/markdown" and _ORDINARY_NOTE.match(head):
-        return captured
+    if parsed.audience is not None:
+        return parsed
+    head = read_head(path) if parsed.data is None else parsed.data[:HEAD_BYTES]
+    if parsed.media_type == "text/markdown" and _ORDINARY_NOTE.match(head):
+        return parsed
     found = _described(path, head)
-    return captured if found is None else kept_private(captured, *found)
+    return parsed if found is None else kept_private(parsed, *found)
 
 
 def is_archive_or_export(path: Path) -> bool:
@@ -59,7 +59,7 @@ def is_archive_or_export(path: Path) -> bool:
     return _described(path, read_head(path)) is not None
 
 
-def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
+def kept_private(parsed: ParsedContent, what: str, advice: str = "") -> ParsedContent:
     """Return a copy of an imported file's data that is marked private, with a warning for the user.
 
     The warning says `what` the file is, such as "an archive", and gives the `advice` on how to import it.
@@ -67,18 +67,18 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
     reason = Notice(f"{what} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
-    return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
+    return replace(parsed, audience=PRIVATE, audience_reason=reason, warnings=(*parsed.warnings, warning))
 
 
-def part_of_export(captured: Captured, export: Found, *, is_told: bool) -> Captured:
+def part_of_export(parsed: ParsedContent, export: Found, *, is_told: bool) -> ParsedContent:
     """Mark an imported file as private, because it is one of the files of another program's export.
 
     A warning is added, unless `is_told` says that the user already got one.
     """
-    if captured.audience == PRIVATE and captured.circle is None:
-        return captured
-    found = kept_private(captured, f"a part of an export of {export.program.name}", _cure(export))
-    return replace(found, circle=None, warnings=captured.warnings if is_told else found.warnings)
+    if parsed.audience == PRIVATE and parsed.circle is None:
+        return parsed
+    found = kept_private(parsed, f"a part of an export of {export.program.name}", _cure(export))
+    return replace(found, circle=None, warnings=parsed.warnings if is_told else found.warnings)
 
 
 def unpacked_omission(export: Found) -> OmissionKind:
@@ -105,9 +105,9 @@ def _archive_advice(program: Program) -> str:
     return "import the program's own archive" if is_read else ""
 
 
-def is_kept_private(captured: Captured) -> bool:
+def is_kept_private(parsed: ParsedContent) -> bool:
     """Tell whether an imported file was made private for being an archive or another program's export."""
-    return NoticeCode.UNREAD_ARCHIVE.marks(captured.audience_reason)
+    return NoticeCode.UNREAD_ARCHIVE.marks(parsed.audience_reason)
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:

@@ -8,7 +8,7 @@ from collections.abc import Generator, Sequence
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, note_suffixes
-from pknd.formats.capture.exports.unfolding import Unfolding, file_name, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, file_name, key_of
 from pknd.formats.capture.exports.zips import (
     copy_entry,
     is_file,
@@ -51,7 +51,7 @@ def is_notes(names: Sequence[str]) -> bool:
     return bool(notes) and sum(one.stem != "readme" for one in notes) >= others
 
 
-def unfold_vault(path: Path, out: Unfolding, *, is_known: bool = False) -> Generator[int, None, None]:
+def convert_vault(path: Path, out: ConversionOutput, *, is_known: bool = False) -> Generator[int, None, None]:
     """Extract the files of a zip of notes unchanged. Yield the count of notes so far.
 
     Data files stay private, unless the program that wrote them `is_known`.
@@ -77,7 +77,7 @@ def unfold_vault(path: Path, out: Unfolding, *, is_known: bool = False) -> Gener
         _write_hidden_files(archive, out, min(tops) if is_wrapped else None)
 
 
-def _write_hidden_files(archive: zipfile.ZipFile, out: Unfolding, top: str | None) -> None:
+def _write_hidden_files(archive: zipfile.ZipFile, out: ConversionOutput, top: str | None) -> None:
     """Extract the few hidden files that an import needs, such as `.gitignore` and hidden picture folders.
 
     `top` is the folder that wraps all of the zip's content, if any. It is removed from the paths.

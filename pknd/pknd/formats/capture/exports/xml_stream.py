@@ -8,7 +8,7 @@ import threading
 from collections.abc import Iterator
 from typing import IO
 
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
 
 _CHUNK_BYTES = 64 * 1024

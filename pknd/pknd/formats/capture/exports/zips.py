@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import IO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
-from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
+from pknd.formats.capture.exports.conversion import MAX_ENTRIES, ConversionOutput
 from pknd.formats.capture.files.clutter import NEVER_TAKEN
+from pknd.formats.capture.parsed_content import CaptureError
 
 _LIST_BYTES = 256 * 1024 * 1024
 """Maximum size of a zip's central directory, which is read whole. A million entries fit within it."""
@@ -30,7 +30,7 @@ _SUSPICIOUS_BYTES = 256 * 1024 * 1024
 _COPY_BYTES = 1024 * 1024
 _ENCRYPTED, _UTF8 = 0x1, 0x800
 _TEXT_BYTES = 64 * 1024 * 1024
-_MOST_LEVELS = 60
+_MAX_LEVELS = 60
 """Maximum folder depth in a zip. It is below 64, the depth at which an import stops listing folders."""
 _DAMAGE = (
     zipfile.BadZipFile,
@@ -108,7 +108,7 @@ def is_document(path: Path) -> bool:
 
 
 def too_many(name: str) -> CaptureError:
-    return CaptureError("too-large", f"{name} has more than {MOST_ENTRIES:,} entries", "export it in parts")
+    return CaptureError("too-large", f"{name} has more than {MAX_ENTRIES:,} entries", "export it in parts")
 
 
 def _list_bytes(path: Path) -> int:
@@ -127,13 +127,13 @@ def _list_bytes(path: Path) -> int:
 
 
 def _check(entries: list[zipfile.ZipInfo], name: str) -> None:
-    if len(entries) > MOST_ENTRIES:
+    if len(entries) > MAX_ENTRIES:
         raise too_many(name)
     for entry in entries:
         parts = entry.filename.split("/")
-        if len(parts) > _MOST_LEVELS:
+        if len(parts) > _MAX_LEVELS:
             raise CaptureError(
-                "too-deep", f"{name} has folders more than {_MOST_LEVELS} levels deep", "export it in parts"
+                "too-deep", f"{name} has folders more than {_MAX_LEVELS} levels deep", "export it in parts"
             )
         if entry.filename.startswith("/") or ".." in parts or re.fullmatch("[A-Za-z]:", parts[0]):
             raise CaptureError(
@@ -200,7 +200,9 @@ def read_entry(
         return file.read(most_bytes)
 
 
-def copy_entry(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, to: IO[bytes], out: Unfolding) -> None:
+def copy_entry(
+    archive: zipfile.ZipFile, entry: zipfile.ZipInfo, to: IO[bytes], out: ConversionOutput
+) -> None:
     """Copy a zip entry of any size to a file, checking the free disk space."""
     with archive.open(entry) as file:
         while data := file.read(_COPY_BYTES):

@@ -32,8 +32,8 @@ _JOINERS = re.compile(r"[\s._-]+")
 _HASHES = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
 _HASH = re.compile(r"\s*#[^\s#]")
 # Values nest no deeper and have no more parts than this; YAML's aliases can make any number of them.
-_MOST_LEVELS = 16
-_MOST_PARTS = 2048
+_MAX_LEVELS = 16
+_MAX_PARTS = 2048
 
 
 class Field(NamedTuple):
@@ -98,7 +98,7 @@ def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence
     if id(node) not in known:
         # An alias may stand within what it names.
         known[id(node)] = None
-        if level > _MOST_LEVELS:
+        if level > _MAX_LEVELS:
             return None
         if isinstance(node, yaml.MappingNode):
             known[id(node)] = {
@@ -216,7 +216,7 @@ def _parts(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
 def flat(value: Value) -> Iterator[str]:
     """Yield the strings in a value, flattening nested lists."""
     waiting: list[Iterator[Value]] = [iter((value,))]
-    for _ in range(_MOST_PARTS):
+    for _ in range(_MAX_PARTS):
         one = next(waiting[-1], _END)
         if one is _END:
             waiting.pop()

@@ -14,7 +14,6 @@ from pkn_protocol.control.work import HIDDEN
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import (
     CONFLICT_COPY,
     MAILBOX_FOLDER,
@@ -29,6 +28,7 @@ from pknd.formats.capture.files.clutter import (
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, rules_above
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.unreadable import cause_of, unless_absent, unreadable
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.secrets.files import (
     secret_by_entries,
     secret_file,
@@ -36,7 +36,7 @@ from pknd.formats.capture.secrets.files import (
 )
 
 # Deeper than any real tree of notes. It also ends a loop of mounts.
-MOST_LEVELS = 64
+MAX_FOLDER_DEPTH = 64
 
 
 class Memory(Enum):
@@ -238,8 +238,10 @@ class _Walk:
         path = Path(entry.path)
         if reason is not None:
             yield reason.of(path, self.root)
-        elif level >= MOST_LEVELS:
-            problem = CaptureError("too-deep", f"{shown(path)} is {MOST_LEVELS} folders deep, the maximum")
+        elif level >= MAX_FOLDER_DEPTH:
+            problem = CaptureError(
+                "too-deep", f"{shown(path)} is {MAX_FOLDER_DEPTH} folders deep, the maximum"
+            )
             yield FoundFile(path, self.root, problem)
         else:
             yield from self.below(entry.path, rules, level, chosen=chosen or path in self.also)
@@ -350,7 +352,7 @@ class HiddenFiles:
         """
         if folder == self._walk.root:
             return rules_above(str(folder)).for_named(str(folder))
-        above = self._listing(folder.parent) if len(folder.parts) <= 2 * MOST_LEVELS else None
+        above = self._listing(folder.parent) if len(folder.parts) <= 2 * MAX_FOLDER_DEPTH else None
         if above is None or (entry := above.entries.get(folder.name)) is None:
             return None
         reason = self._walk.why_folder(entry.path, entry.name, above.entries.keys(), above.rules)

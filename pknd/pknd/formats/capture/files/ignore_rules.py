@@ -21,7 +21,7 @@ from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import is_there, read_error, unless_absent
 
-_MOST_BYTES = 1024 * 1024
+_MAX_IGNORE_FILE_BYTES = 1024 * 1024
 """Limit on an ignore file, far more than people write."""
 _OWN, _GIT = ".pknignore", ".gitignore"
 _NAMES = {name: (name, *placeholders_of(name)) for name in (_OWN, _GIT)}
@@ -117,7 +117,7 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
     path = Path(folder, name)
     try:
         with unless_absent(path), open_regular(path) as file:
-            if len(data := file.read(_MOST_BYTES + 1)) > _MOST_BYTES:
+            if len(data := file.read(_MAX_IGNORE_FILE_BYTES + 1)) > _MAX_IGNORE_FILE_BYTES:
                 raise read_error(path, "it is too large")
             # PowerShell's `>` writes UTF-16.
             is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

@@ -41,7 +41,7 @@ _OFFICE_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/work
 _TEXT_CONTROLS = frozenset(b"\t\n\f\r\x1b")
 _UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 # puremagic's guesses from a few bytes are guesses; below this it is not sure enough to be told to others.
-_LEAST_CONFIDENCE = 0.4
+_MIN_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, whole: bool) -> bool:
@@ -143,7 +143,7 @@ def _by_signature(head: bytes, name: str) -> str:
     for match in matches:
         if (
             match.mime_type
-            and match.confidence >= _LEAST_CONFIDENCE
+            and match.confidence >= _MIN_CONFIDENCE
             and not match.mime_type.startswith("text/")
         ):
             return str(match.mime_type)

@@ -14,14 +14,6 @@ from urllib.parse import unquote
 from pkn_protocol.file_formats import suffix_of, text_format
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_other
-from pknd.formats.capture.captured import (
-    ANALYSED_TEXT_BYTES,
-    REFERENCE_ABOVE_BYTES,
-    WHOLE_NOTE_BYTES,
-    Captured,
-    CaptureError,
-    ItemKind,
-)
 from pknd.formats.capture.fields.audience import PRIVATE, readers_of
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -42,6 +34,14 @@ from pknd.formats.capture.notes.export_notes import NOTE_NAME, with_noted_fields
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
+from pknd.formats.capture.parsed_content import (
+    ANALYSED_TEXT_BYTES,
+    REFERENCE_ABOVE_BYTES,
+    WHOLE_NOTE_BYTES,
+    CaptureError,
+    ItemKind,
+    ParsedContent,
+)
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, without_comments
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
@@ -55,7 +55,7 @@ _ROUGH_BYTES = 8 * 1024
 _NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
-def capture_file(path: Path, *, heeds_folders: bool = True) -> Captured:
+def capture_file(path: Path, *, heeds_folders: bool = True) -> ParsedContent:
     """Read and parse one file, to make an item of it.
 
     Raises:
@@ -75,27 +75,27 @@ def capture_file(path: Path, *, heeds_folders: bool = True) -> Captured:
     with file:
         about = os.fstat(file.fileno())
         try:
-            captured = with_noted_fields(_capture(path, file, about.st_size), path)
-            if captured.audience is None:
+            parsed = with_noted_fields(_capture(path, file, about.st_size), path)
+            if parsed.audience is None:
                 check_downloaded(str(path).removesuffix(path.name) + NOTE_NAME)
         except OSError as error:
             raise unreadable(path, error) from error
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
     folder = next((part for part in parts if heeds_folders and part in _HELD_BACK), None)
-    if folder is not None and (captured.audience != PRIVATE or captured.circle is not None):
+    if folder is not None and (parsed.audience != PRIVATE or parsed.circle is not None):
         reason = f"it is in a folder {folder}"
-        return replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
-    return captured
+        return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
+    return parsed
 
 
-def _capture(path: Path, file: IO[bytes], size: int) -> Captured:
+def _capture(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     head = file.read(HEAD_BYTES)
     whole = len(head) >= size
     if whole and (address := address_in(path.name, head)) is not None:
         return _capture_address(path, address)
     if (kind := document_type(head, path.name)) is not None:
         name = file_name(path)
-        document = Captured(ItemKind.FILE, name, kind, name=name)
+        document = ParsedContent(ItemKind.FILE, name, kind, name=name)
         if size > REFERENCE_ABOVE_BYTES:
             return replace(document, path=path, size=size)
         data = head + file.read(REFERENCE_ABOVE_BYTES)
@@ -112,10 +112,10 @@ def _capture(path: Path, file: IO[bytes], size: int) -> Captured:
     end_counts = (kind == MARKDOWN and fits) or (is_note and _may_be_tagged(file))
     file.seek(0)
     data = file.read(size if end_counts and fits else ANALYSED_TEXT_BYTES)
-    captured = capture_text(path, data, size) if is_utf8 else _in_place(path, data, size)
+    parsed = capture_text(path, data, size) if is_utf8 else _in_place(path, data, size)
     if end_counts and not fits:
-        return _doubted(captured, "it seems to have a tag such as #private, and is too large to tell")
-    return captured
+        return _doubted(parsed, "it seems to have a tag such as #private, and is too large to tell")
+    return parsed
 
 
 def _may_be_tagged(file: IO[bytes]) -> bool:
@@ -132,12 +132,12 @@ def _may_be_tagged(file: IO[bytes]) -> bool:
     return False
 
 
-def _doubted(captured: Captured, why: str) -> Captured:
-    return narrowed(captured, readers_of((), unread=why))
+def _doubted(parsed: ParsedContent, why: str) -> ParsedContent:
+    return narrowed(parsed, readers_of((), unread=why))
 
 
-def _capture_address(path: Path, address: str) -> Captured:
-    return Captured(
+def _capture_address(path: Path, address: str) -> ParsedContent:
+    return ParsedContent(
         kind=ItemKind.BOOKMARK,
         title=stem_of(path),
         media_type="text/markdown",
@@ -148,7 +148,7 @@ def _capture_address(path: Path, address: str) -> Captured:
     )
 
 
-def capture_text(path: Path, data: bytes, size: int) -> Captured:
+def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
     """Parse a UTF-8 text file into the content of an item."""
     in_place = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` may be only the beginning.
     begin = data[:ANALYSED_TEXT_BYTES]
@@ -160,42 +160,42 @@ def capture_text(path: Path, data: bytes, size: int) -> Captured:
         # The head was text and the rest is not: another encoding, or bytes after all.
         return _in_place(path, data, size, PLAIN_BYTES) if in_place else _capture_bytes(path, data)
     whole = text if len(begin) == len(data) else data.decode("utf-8-sig", errors="ignore")
-    captured = _captured_text(path, whole)
+    parsed = _parse_text(path, whole)
     if in_place:
         # The payload is the file with its front matter.
-        body = captured.text if captured.excerpt is None else captured.excerpt
+        body = parsed.text if parsed.excerpt is None else parsed.excerpt
         if body and len(whole) > len(text):
             # An import keeps the text in memory. A comment may end behind the part that stays.
-            body = without_comments(body, captured.media_type)[: len(text)]
-        return replace(captured, text=text, excerpt=body, data=None, path=path, size=size)
-    if captured.media_type == "text/markdown":
-        return captured
-    return replace(captured, data=data, size=len(data))
+            body = without_comments(body, parsed.media_type)[: len(text)]
+        return replace(parsed, text=text, excerpt=body, data=None, path=path, size=size)
+    if parsed.media_type == "text/markdown":
+        return parsed
+    return replace(parsed, data=data, size=len(data))
 
 
-def _captured_text(path: Path, text: str) -> Captured:
+def _parse_text(path: Path, text: str) -> ParsedContent:
     name = file_name(path)
     if "\r" in text and "\n" not in text:
         # Macs ended lines so until 2001.
         text = text.replace("\r", "\n")
     match text_type(name):
         case "text/markdown":
-            captured = capture_markdown(text, fallback_title=title_of(path), name=name, is_typed=False)
+            parsed = capture_markdown(text, fallback_title=title_of(path), name=name, is_typed=False)
         case "text/plain":
-            captured = capture_plain(text, name=name, stem=title_of(path))
+            parsed = capture_plain(text, name=name, stem=title_of(path))
         case "text/html":
             return capture_html(text, name=name)
         case kind:
             return capture_data(text, kind, name=name)
-    if captured.dated is None and (dated := date_in_name(stem_of(path))) is not None:
+    if parsed.dated is None and (dated := date_in_name(stem_of(path))) is not None:
         # An export names files by their titles, and states a date if there is one.
-        return captured if read_front_matter(text).is_exported else replace(captured, dated=dated)
-    return captured
+        return parsed if read_front_matter(text).is_exported else replace(parsed, dated=dated)
+    return parsed
 
 
-def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Captured:
+def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> ParsedContent:
     name = file_name(path)
-    captured = Captured(
+    parsed = ParsedContent(
         kind=ItemKind.FILE,
         title=name,
         media_type=kind or media_type(head[:HEAD_BYTES], name, whole=len(head) >= size),
@@ -205,17 +205,17 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
     )
     decoded = _decoded(head[:HEAD_BYTES])
     if decoded is None:
-        return _hidden(captured, head)
+        return _hidden(parsed, head)
     # Its payload is the file as it is, and no text in UTF-8; its beginning says what it is. What it shows is
     # for its readers alone, so its links count.
     whole = found[0] if (found := _decoded(head)) else head.decode("utf-8", "replace")
-    said = _captured_text(path, whole)
+    said = _parse_text(path, whole)
     if b"\0" in head and comment_spans(whole, said.media_type):
         said = _doubted(said, "its hidden comments cannot be taken out in this encoding")
     return replace(
         said,
-        kind=captured.kind,
-        media_type=captured.media_type,
+        kind=parsed.kind,
+        media_type=parsed.media_type,
         text=None,
         excerpt=None,
         data=None,
@@ -226,15 +226,15 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
     )
 
 
-def _capture_bytes(path: Path, data: bytes) -> Captured:
+def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     """Parse a file that is binary or uses an encoding other than UTF-8."""
     decoded = _decoded(data)
     if decoded is not None:
         text, note = decoded
-        captured = _captured_text(path, text)
-        return replace(captured, warnings=(*captured.warnings, note)) if note else captured
+        parsed = _parse_text(path, text)
+        return replace(parsed, warnings=(*parsed.warnings, note)) if note else parsed
     name = file_name(path)
-    captured = Captured(
+    parsed = ParsedContent(
         kind=ItemKind.FILE,
         title=name,
         media_type=media_type(data[:HEAD_BYTES], name, whole=len(data) <= HEAD_BYTES),
@@ -243,25 +243,25 @@ def _capture_bytes(path: Path, data: bytes) -> Captured:
         name=name,
     )
     if may_be_text(data[:HEAD_BYTES]):
-        captured = replace(captured, warnings=(_NOT_SEARCHED,))
-    return _hidden(captured, data)
+        parsed = replace(parsed, warnings=(_NOT_SEARCHED,))
+    return _hidden(parsed, data)
 
 
 def _decoded(data: bytes) -> tuple[str, str] | None:
     return None if has_signature(data) else decode_other(data)
 
 
-def _hidden(captured: Captured, data: bytes) -> Captured:
+def _hidden(parsed: ParsedContent, data: bytes) -> ParsedContent:
     """Mark an undecodable file as private if its bytes seem to have front matter that names an audience."""
     rough = rough_text(data[:_ROUGH_BYTES])
     if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
-        return captured
+        return parsed
     front = read_front_matter(rough)
     readers = readers_of(front.entries, unread=front.unread)
     if readers.audience is None:
-        return captured
+        return parsed
     unread = "its front matter may name an audience, but the file is not readable text"
-    return _doubted(captured, unread)
+    return _doubted(parsed, unread)
 
 
 def file_name(path: Path) -> str:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from pkn_system import system
-from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.parsed_content import CaptureError
 
 _NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
 

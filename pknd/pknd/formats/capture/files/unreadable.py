@@ -7,9 +7,9 @@ import os
 from pathlib import Path
 
 from pkn_system import system
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import placeholders_of
 from pknd.formats.capture.files.regular_files import NotRegular
+from pknd.formats.capture.parsed_content import CaptureError
 
 UNREADABLE = "unreadable"
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)

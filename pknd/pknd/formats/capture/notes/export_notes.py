@@ -16,11 +16,11 @@ from pathlib import Path
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.stated_tags import cleaned
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 
 NOTE_NAME = ".pkn-export.json"
-MOST_NOTE_BYTES = 256 * 1024 * 1024
+MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 """Limit on a manifest's size, enough for a million files."""
 
 
@@ -80,7 +80,7 @@ def _read_strictly(path: Path) -> ExportNote:
 
 @word_cache(maxsize=4)
 def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
-    return _DAMAGED if size > MOST_NOTE_BYTES else parse_note(path.read_bytes())
+    return _DAMAGED if size > MAX_MANIFEST_BYTES else parse_note(path.read_bytes())
 
 
 def parse_note(data: bytes) -> ExportNote:
@@ -99,7 +99,7 @@ def note_text(note: ExportNote) -> str:
     return f'{{"folders": {json.dumps(sorted(note.folders))},\n"files": {{\n{files}\n}}}}\n'
 
 
-def with_noted_fields(captured: Captured, path: Path) -> Captured:
+def with_noted_fields(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking.
 
     Raises:
@@ -107,25 +107,25 @@ def with_noted_fields(captured: Captured, path: Path) -> Captured:
     """
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
-        return captured
-    note = read_note(path.parent) if captured.audience else _read_strictly(path.with_name(NOTE_NAME))
+        return parsed
+    note = read_note(path.parent) if parsed.audience else _read_strictly(path.with_name(NOTE_NAME))
     noted = note.files.get(os.fsencode(path.name).decode("utf-8", "replace"))
     if noted is None or (said := noted.fields) is None:
-        return captured
-    if captured.audience is None and said.audience not in ("public", "trusted", "private"):
-        captured = replace(captured, audience="private", circle=said.audience)
+        return parsed
+    if parsed.audience is None and said.audience not in ("public", "trusted", "private"):
+        parsed = replace(parsed, audience="private", circle=said.audience)
     return replace(
-        with_fields(captured, said),
-        audience=captured.audience or said.audience,  # The file's own audience wins.
-        audience_reason=captured.audience_reason or f"it was exported as {said.audience}",
+        with_fields(parsed, said),
+        audience=parsed.audience or said.audience,  # The file's own audience wins.
+        audience_reason=parsed.audience_reason or f"it was exported as {said.audience}",
     )
 
 
-def with_fields(captured: Captured, said: NotedFields) -> Captured:
+def with_fields(parsed: ParsedContent, said: NotedFields) -> ParsedContent:
     """Give a file its exported fields, except for the audience."""
     return replace(
-        captured,
-        kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else captured.kind,
+        parsed,
+        kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else parsed.kind,
         title=said.title,
         stated_title=said.title,
         tags=cleaned(said.tags)[0],

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.fields.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
 from pknd.formats.capture.fields.parsing import flat
 from pknd.formats.capture.notes.stated_fields import stated
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import heading_of, lower_title
@@ -19,7 +19,7 @@ __all__ = ["capture_markdown", "heading_of"]
 
 def capture_markdown(
     text: str, *, fallback_title: str, name: str | None = None, is_typed: bool = True
-) -> Captured:
+) -> ParsedContent:
     """Parse Markdown and its front matter into the content of an item.
 
     Front matter fields that pkn does not know are dropped. `is_typed` means that the user typed the text, so
@@ -41,7 +41,7 @@ def capture_markdown(
     links = _links(fields, shared)
     heading, unsaved = heading_of(seen), unsaved_fields(text) if is_typed and body != text else ()
     data = body.encode("utf-8")
-    return Captured(
+    return ParsedContent(
         kind=said.kind,
         title=said.title
         or heading

@@ -12,13 +12,13 @@ from dataclasses import replace
 
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
-from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.fields.audience import Readers, readers_of
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.fields.front_matter import FrontMatter
 from pknd.formats.capture.fields.language import language_named
 from pknd.formats.capture.fields.parsing import Field, flat, joined
 from pknd.formats.capture.notes.stated_tags import cleaned, tags_in
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
 
 _TITLES = ("title", "doctitle")
@@ -191,26 +191,26 @@ def _twice(named: dict[str, list[Field]]) -> Iterator[str]:
             yield f"line {entries[1].line}: the text says {name} twice; the first counts"
 
 
-def with_stated(captured: Captured, said: Stated) -> Captured:
+def with_stated(parsed: ParsedContent, said: Stated) -> ParsedContent:
     """Return a copy of a parsed file with the tags, date, audience and so on of its front matter (`said`)."""
-    captured = narrowed(captured, said.readers)
+    parsed = narrowed(parsed, said.readers)
     return replace(
-        captured,
+        parsed,
         tags=said.tags,
         lang=said.lang,
         dated=said.dated,
         url=said.url,
         stated_title=said.title,
         aliases=said.aliases,
-        warnings=(*captured.warnings, *said.warnings),
+        warnings=(*parsed.warnings, *said.warnings),
     )
 
 
-def narrowed(captured: Captured, readers: Readers) -> Captured:
+def narrowed(parsed: ParsedContent, readers: Readers) -> ParsedContent:
     """Return a copy of a parsed file whose audience is set to `readers`."""
-    warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
+    warnings = (*parsed.warnings, readers.warning) if readers.warning else parsed.warnings
     return replace(
-        captured,
+        parsed,
         audience=readers.audience,
         audience_reason=readers.reason,
         warnings=warnings,

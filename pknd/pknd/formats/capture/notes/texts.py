@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pkn_protocol.file_formats import text_format
-from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.fields.audience import Readers, readers_of
 from pknd.formats.capture.fields.audience_lines import unread_field
 from pknd.formats.capture.fields.front_matter import (
@@ -16,6 +15,7 @@ from pknd.formats.capture.fields.front_matter import (
 )
 from pknd.formats.capture.notes.markup import read_markup
 from pknd.formats.capture.notes.stated_fields import narrowed, stated, with_stated
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
 from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import is_placeholder, plain_title
 from pknd.formats.capture.syntax.html import title_and_text
@@ -50,7 +50,7 @@ _SETTINGS = frozenset(
 """Names of configuration files that would otherwise be mistaken for prose."""
 
 
-def capture_plain(text: str, *, name: str, stem: str) -> Captured:
+def capture_plain(text: str, *, name: str, stem: str) -> ParsedContent:
     """Parse plain text, or markup such as Org, into a note. The file's `stem` is the fallback title."""
     syntax = text_format(name).reader
     # The first line of code or data is no title, and # begins a comment there.
@@ -60,9 +60,9 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     body = front.body[front.begin :]
     said = stated(front, hashtags(body), possible_hashtags(body)) if syntax == "prose" else stated(front)
     # Front matter stays in the content, since it may be a part of the text.
-    captured = with_stated(_text(text, "text/plain", name), said)
+    parsed = with_stated(_text(text, "text/plain", name), said)
     return replace(
-        captured,
+        parsed,
         kind=said.kind,
         title=said.title or heading or (_first_title(body) if syntax == "prose" else "") or stem,
         heading=heading or None,
@@ -71,18 +71,18 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     )
 
 
-def capture_html(source: str, *, name: str) -> Captured:
+def capture_html(source: str, *, name: str) -> ParsedContent:
     """Parse an HTML file, including any front matter that a site generator put before it."""
     front = read_front_matter(source) if source.lstrip()[:1] in ("-", "+") else FrontMatter((), source)
     title, seen = title_and_text(front.body)
     if title is not None and is_placeholder(title):
         title = None
     said = stated(front)
-    captured = with_stated(_text(source, "text/html", name), said)
-    return replace(captured, title=said.title or title or name, heading=title, excerpt=seen)
+    parsed = with_stated(_text(source, "text/html", name), said)
+    return replace(parsed, title=said.title or title or name, heading=title, excerpt=seen)
 
 
-def capture_data(text: str, media_type: str, *, name: str) -> Captured:
+def capture_data(text: str, media_type: str, *, name: str) -> ParsedContent:
     """Parse a file of data or source code into the content of an item."""
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
@@ -93,9 +93,9 @@ def capture_data(text: str, media_type: str, *, name: str) -> Captured:
     return narrowed(_text(text, media_type, name), readers)
 
 
-def _text(text: str, media_type: str, name: str) -> Captured:
+def _text(text: str, media_type: str, name: str) -> ParsedContent:
     data = text.encode("utf-8")
-    return Captured(
+    return ParsedContent(
         kind=ItemKind.FILE,
         title=name,
         media_type=media_type,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.limits import TITLE_BYTES
-from pknd.formats.capture.captured import first_line
+from pknd.formats.capture.parsed_content import first_line
 from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import blanked, code_of
 from pknd.formats.capture.syntax.comments import without_comments

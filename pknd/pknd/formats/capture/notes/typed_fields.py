@@ -15,7 +15,7 @@ from pknd.formats.capture.notes.stated_fields import stated
 from pknd.formats.capture.syntax.comments import without_comments
 
 _USES = ("title", "tags", "lang", "dated", "url", "kind")
-_MOST_CHARS = 2000
+_MAX_QUOTED_CHARS = 2000
 
 
 def unsaved_fields(text: str, *, overruled: Collection[str] | None = None) -> tuple[str, ...]:
@@ -40,7 +40,7 @@ def unsaved_fields(text: str, *, overruled: Collection[str] | None = None) -> tu
     if not lines:
         return ()
     quoted = ", ".join(lines)
-    quoted = quoted if len(quoted) <= _MOST_CHARS else f"{quoted[:_MOST_CHARS]}…"
+    quoted = quoted if len(quoted) <= _MAX_QUOTED_CHARS else f"{quoted[:_MAX_QUOTED_CHARS]}…"
     advice = "; to keep such lines, write them below a heading" if overruled is None else ""
     return (f"these fields at the top of the text were not saved: {quoted}{advice}",)
 

@@ -129,7 +129,7 @@ def _in_note(head: bytes, whole: Callable[[], bytes]) -> str | None:
 
 def _has_key(text: str) -> bool:
     blocks = [found[2] for found in _ARMOUR.finditer(text) if "PRIVATE KEY" in found[1]]
-    return any(len(re.findall(r"[A-Za-z0-9+/]", block)) >= _LEAST_KEY_CHARS for block in blocks)
+    return any(len(re.findall(r"[A-Za-z0-9+/]", block)) >= _MIN_KEY_CHARS for block in blocks)
 
 
 def _key_alone(text: str) -> bool:
@@ -140,7 +140,7 @@ def _key_alone(text: str) -> bool:
     return sum(len(_WORD.findall(line)) for line in lines) < _PROSE_WORDS
 
 
-_LEAST_KEY_CHARS = 16
+_MIN_KEY_CHARS = 16
 """Minimum length of a real key. A shorter one is a placeholder, such as an ellipsis."""
 
 
@@ -246,7 +246,7 @@ _NO_VALUE = re.compile(
     r"[<$%{].*|.*\s.*|x+|\*+|\.+|(?:your|change|replace|insert)[-_]?.*|example.*|null|none|true|false|yes|no|",
     re.IGNORECASE,
 )
-_LEAST_VALUE_CHARS = 4
+_MIN_VALUE_CHARS = 4
 
 
 def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
@@ -271,7 +271,7 @@ def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
 
 
 def _is_password(name: str, value: str) -> bool:
-    if len(value) < _LEAST_VALUE_CHARS or _NO_VALUE.fullmatch(value) or not _PASSWORD_NAME.search(name):
+    if len(value) < _MIN_VALUE_CHARS or _NO_VALUE.fullmatch(value) or not _PASSWORD_NAME.search(name):
         return False
     # A number of tokens is no token.
     return not value.isdecimal() or "pass" in name.lower()

@@ -35,7 +35,7 @@ _FIGURE = re.compile(
     re.MULTILINE,
 )
 _TIGHT_HEADING = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
-_MOST_LEVELS = 8
+_MAX_DEPTH = 8
 """Deeper blocks stay as written, since each level reads its lines again."""
 
 
@@ -60,7 +60,7 @@ def _hidden_words(masked: str, page: SourcePage) -> list[list[str]]:
 
 
 def _blocks(lines: Sequence[str], level: int) -> list[str]:
-    if level > _MOST_LEVELS:
+    if level > _MAX_DEPTH:
         return list(lines)
     found: list[str] = []
     closing, at = _closing_lines(lines), 0

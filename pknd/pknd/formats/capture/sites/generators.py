@@ -48,7 +48,7 @@ class Generator(Enum):
 
 
 @value_class
-class Layout:
+class SiteLayout:
     """Folder layout and settings of a wiki or documentation site that is being imported.
 
     `docs` is the folder with the pages. `navigation` is the file that lists them, such as `mkdocs.yml`.
@@ -66,7 +66,7 @@ class Layout:
     was_plain: bool = False  # Release 0.4 took it for a plain folder.
 
 
-def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
+def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> SiteLayout | None:
     """Detect a wiki or documentation site, such as MkDocs, in `folder`. Return its layout, or None.
 
     `names` are the folder's entries. With `guesses`, page names like `Home.md` and `Getting-Started.md` are
@@ -93,13 +93,13 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     if ".gitbook.yaml" in names:
         settings = settings_at(folder / ".gitbook.yaml", strict=True)
         docs = _inner(folder, as_text(settings.get("root")))
-        return Layout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
+        return SiteLayout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
     if "SUMMARY.md" in names and (
         ".gitbook" in names or text_at(folder / "SUMMARY.md", strict=True).count("](") > 1
     ):
-        return Layout(Generator.GITBOOK, folder, folder)
+        return SiteLayout(Generator.GITBOOK, folder, folder)
     if _is_wiki_js(folder, names):
-        return Layout(Generator.WIKI_JS, folder, folder, was_plain=True)
+        return SiteLayout(Generator.WIKI_JS, folder, folder, was_plain=True)
     inner = (
         folder / name for name in ("docs", "docs/source", "doc", "source") if name.split("/")[0] in names
     )
@@ -107,16 +107,16 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     return _wiki(folder, names, guesses=guesses) or next(filter(None, sites), None)
 
 
-def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> Layout | None:
+def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> SiteLayout | None:
     if toc := _named(docs, names, "_toc.yml", "myst.yml"):
-        return Layout(Generator.SPHINX, top, docs, toc)
+        return SiteLayout(Generator.SPHINX, top, docs, toc)
     if "conf.py" not in names or not _SPHINX_SETTING.search(source := text_at(docs / "conf.py", strict=True)):
         return None
     start = _setting(source, "(?:root|master)_doc") or "index"
     root = first_of(docs, (f"{name}{end}" for name in (start, "contents") for end in (".md", ".rst")))
     listed = re.search(r"^exclude_patterns\s*=\s*\[([^\]]*)", re.sub("#.*", "", source), re.MULTILINE)
     excluded = tuple(f"/{one}" for one in re.findall(r"""["']([^"'\n]+)["']""", listed[1] if listed else ""))
-    return Layout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"), excluded=excluded)
+    return SiteLayout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"), excluded=excluded)
 
 
 def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
@@ -126,7 +126,7 @@ def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
     return bool(pages) and all(map(_WIKI_JS_FIELDS.match, heads))
 
 
-def _mkdocs(config: Path, top: Path) -> Layout:
+def _mkdocs(config: Path, top: Path) -> SiteLayout:
     settings = settings_at(config, strict=True)
     plugins = settings.get("plugins")
     redirects: dict[str, Value] = {}
@@ -138,16 +138,16 @@ def _mkdocs(config: Path, top: Path) -> Layout:
     lines = (line for key in EXCLUDING for line in as_text(settings.get(key)).split("\n"))
     excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
     address = as_text(settings.get("site_url"))
-    return Layout(Generator.MKDOCS, top, docs, config, address, redirects, excluded)
+    return SiteLayout(Generator.MKDOCS, top, docs, config, address, redirects, excluded)
 
 
-def _docusaurus(config: Path) -> Layout:
+def _docusaurus(config: Path) -> SiteLayout:
     home, source = config.parent, text_at(config, strict=True) if config.name in _DOCUSAURUS else ""
     stated = _DOCS_PATH.search(source)
     docs = _inner(home.parent, f"{home.name}/{stated[1] if stated else 'docs'}")
     url = _setting(source, "url")
     named = re.search(r"""sidebarPath\W[^\n]{0,80}?["'](?:\./)?([\w.-]+)["']""", source)
-    return Layout(
+    return SiteLayout(
         Generator.DOCUSAURUS,
         home if docs.is_relative_to(home) else home.parent,
         docs,
@@ -156,7 +156,7 @@ def _docusaurus(config: Path) -> Layout:
     )
 
 
-def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> Layout | None:
+def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> SiteLayout | None:
     if ".obsidian" in names or "logseq" in names:
         return None
     parts = {name.lower(): name for name in names if name.lower() in WIKI_PARTS}
@@ -171,7 +171,7 @@ def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> Layout | N
     sidebar = folder / parts["_sidebar.md"] if "_sidebar.md" in parts else None
     address = f"https://github.com/{remote[1]}/wiki" if remote else ""
     by_name = is_azure or "index.html" not in names  # Docsify has such a sidebar too, and shows no names.
-    layout = Layout(Generator.WIKI, folder, folder, sidebar, address)
+    layout = SiteLayout(Generator.WIKI, folder, folder, sidebar, address)
     return replace(layout, titles_by_name=by_name, is_azure=is_azure, was_plain=not has_signs)
 
 

@@ -40,10 +40,10 @@ _TAB = re.compile(r"""\{[^{}]*\}""")
 _EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
 _GROUPS = ("Tabs", "BrowserOnly", "Fragment", "Steps", "CardGroup", "CardGrid", "DocCardList", "TOCInline")
 _CALLOUTS = ("Admonition", "Callout", "Aside", "Note", "Tip", "Info", "Warning")
-_MOST_LEVELS = 40
+_MAX_DEPTH = 40
 
 
-class _Open(NamedTuple):
+class _OpenComponent(NamedTuple):
     name: str
     attributes: Mapping[str, str]
     at: int  # The number of its tag among the parts of the text.
@@ -70,7 +70,7 @@ def without_mdx(text: str, page: SourcePage) -> str:
     imported = dict(_IMPORT.findall(text))
     text = replace_between(_IMPORT.sub("", text), _EXPORT, _AFTER_EXPORT, lambda *_: "")
     parts: list[str] = []
-    opened: list[_Open] = []
+    opened: list[_OpenComponent] = []
     waiting, at = Counter[str](), 0
     for tag in _TAG.finditer(text):
         parts.append(text[at : tag.start()])
@@ -94,8 +94,8 @@ def without_mdx(text: str, page: SourcePage) -> str:
             parts.append(_placed(_component(name, one.attributes, body, imported, page), parts))
         else:
             # Without an end it stays as written, like <Name> in prose.
-            if not tag[1] and len(opened) < _MOST_LEVELS:
-                opened.append(_Open(name, attributes, len(parts)))
+            if not tag[1] and len(opened) < _MAX_DEPTH:
+                opened.append(_OpenComponent(name, attributes, len(parts)))
                 waiting[name] += 1
             parts.append(tag[0])
     text = "".join([*parts, text[at:]]).replace("{' '}", " ").replace('{" "}', " ")

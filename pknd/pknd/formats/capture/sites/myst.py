@@ -67,7 +67,7 @@ _BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
 _ELEMENTS = {"kbd": "kbd", "sub": "sub", "subscript": "sub", "sup": "sup", "superscript": "sup", "del": "del"}
 _CODE_ROLES = ("code", "literal", "file", "command", "samp", "program", "option", "envvar")
 _PYTHON_ROLES = ("func", "class", "meth", "mod", "attr", "obj", "data", "exc")
-_MOST_LEVELS = 20
+_MAX_DEPTH = 20
 
 
 def has_myst(text: str) -> bool:
@@ -82,7 +82,7 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
     """
     lines, done, at = text.split("\n"), [], 0
     directives = [_DIRECTIVE.fullmatch(line) for line in lines]
-    if level >= _MOST_LEVELS or not any(directives):
+    if level >= _MAX_DEPTH or not any(directives):
         return text
     # With a backtick in its title, a directive would be no fence.
     bare = (line[: one.start(4)] if one else line for line, one in zip(lines, directives, strict=True))

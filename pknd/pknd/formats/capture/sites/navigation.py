@@ -21,7 +21,7 @@ from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.scripts import exported_value
 from pknd.formats.capture.sites.site import NUMBER_PREFIX, Site, bare_address, spaced_name
 from pknd.formats.capture.sites.sources import (
-    Page,
+    PageHeader,
     as_list,
     as_mapping,
     as_text,
@@ -52,12 +52,12 @@ _LINE_START = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
 _WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
 _LABEL_CHARS = 60
 """Maximum length of a section title in a sidebar. A longer line is treated as prose."""
-_MOST_LEVELS = 40
-_MOST_STEPS = 200_000
+_MAX_DEPTH = 40
+_MAX_STEPS = 200_000
 """Work limit for reading a navigation, since YAML aliases can repeat a list any number of times."""
 
 
-class Entry(NamedTuple):
+class MenuEntry(NamedTuple):
     """A page or section title in a site's menu. It contains the following entries of greater `depth`."""
 
     depth: int
@@ -65,8 +65,8 @@ class Entry(NamedTuple):
     page: Path | None = None
 
 
-def navigation_of(site: Site) -> list[Entry]:
-    return list(_Reader(site).entries())
+def navigation_of(site: Site) -> list[MenuEntry]:
+    return list(_MenuReader(site).entries())
 
 
 def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
@@ -84,13 +84,13 @@ def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
     ]
 
 
-class _Reader:
+class _MenuReader:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._steps = 0
         self._seen: set[Path] = set()
 
-    def entries(self) -> Iterator[Entry]:
+    def entries(self) -> Iterator[MenuEntry]:
         site, file = self._site, self._site.layout.navigation
         if file is not None and site.generator is Generator.WIKI:
             yield from self._sidebar(file)
@@ -115,17 +115,17 @@ class _Reader:
 
     def _is_over(self, depth: int) -> bool:
         self._steps += 1
-        return depth > _MOST_LEVELS or self._steps > _MOST_STEPS
+        return depth > _MAX_DEPTH or self._steps > _MAX_STEPS
 
-    def _page(self, page: Path | None, label: str, depth: int) -> Iterator[Entry]:
+    def _page(self, page: Path | None, label: str, depth: int) -> Iterator[MenuEntry]:
         """Yield a table of contents entry for a page, unless the page is already listed."""
         if page is not None and page not in self._seen:
             self._seen.add(page)
-            yield Entry(depth, label, page)
+            yield MenuEntry(depth, label, page)
 
-    def _sidebar(self, file: Path) -> Iterator[Entry]:
+    def _sidebar(self, file: Path) -> Iterator[MenuEntry]:
         """Read a wiki's sidebar, which is free Markdown or HTML. A line without a link names a section."""
-        is_quoted = Page(file).title is not None
+        is_quoted = PageHeader(file).title is not None
         for line in without_comments(read_front_matter(text_at(file)).body).expandtabs(4).split("\n"):
             start = _LINE_START.match(line)
             margin, marks, bullet = start.groups() if start else ("", "", "")
@@ -133,7 +133,7 @@ class _Reader:
             links = list(_SIDEBAR_LINK.finditer(line))
             words = plain_title(line[start.end() if start else 0 :]).rstrip(":") if is_quoted else ""
             if not links and re.search(r"\w", words) and len(words) <= _LABEL_CHARS:
-                yield Entry(depth, words)
+                yield MenuEntry(depth, words)
             for link in links:
                 page = self._linked(
                     link[1].rpartition("|")[2].strip() if link[1] else link[2] or link[3], file
@@ -143,7 +143,7 @@ class _Reader:
                 if page in self._site.pages and page and page not in self._seen:
                     yield from self._page(page, spaced_name(page), own)
                 else:
-                    yield Entry(own, "")
+                    yield MenuEntry(own, "")
 
     def _linked(self, target: str, file: Path) -> Path | None:
         site, name = self._site, unquote(target.partition("#")[0])
@@ -162,7 +162,7 @@ class _Reader:
         named = Counter(_WIKI_ADDRESS.findall(text_at(file) if file else ""))
         return next((wiki for wiki, count in named.most_common(1) if count > 1), "")
 
-    def _nav(self, value: Value, folder: Path, depth: int, label: str = "") -> Iterator[Entry]:
+    def _nav(self, value: Value, folder: Path, depth: int, label: str = "") -> Iterator[MenuEntry]:
         """Yield table of contents entries for a MkDocs menu: the `nav` setting in mkdocs.yml or `.pages`."""
         if self._is_over(depth):
             return
@@ -171,7 +171,7 @@ class _Reader:
                 yield from self._nav(inner, folder, depth, key)
         elif isinstance(value, list):
             if label:
-                yield Entry(depth, label)
+                yield MenuEntry(depth, label)
             named = {
                 joined_path(folder, as_text(name))
                 for one in value
@@ -189,7 +189,7 @@ class _Reader:
             found = path if path in self._children else self._site.document(value, folder)
             yield from self._child(found, label, depth) if found else ()
 
-    def _docusaurus(self, value: Value, depth: int) -> Iterator[Entry]:
+    def _docusaurus(self, value: Value, depth: int) -> Iterator[MenuEntry]:
         site, item = self._site, as_mapping(value)
         if self._is_over(depth):
             return
@@ -201,7 +201,7 @@ class _Reader:
         elif item.get("type") == "autogenerated":
             yield from self._contents(joined_path(site.docs, as_text(item.get("dirName"))), depth)
         elif "items" in item:
-            yield Entry(depth, as_text(item.get("label")))
+            yield MenuEntry(depth, as_text(item.get("label")))
             yield from self._docusaurus([as_mapping(item.get("link")).get("id"), item["items"]], depth)
         elif "type" in item or "id" in item:
             yield from self._docusaurus(item.get("id"), depth)
@@ -209,7 +209,7 @@ class _Reader:
             for label, items in item.items():
                 yield from self._docusaurus({"label": label, "items": items}, depth)
 
-    def _toc(self, value: Value, depth: int) -> Iterator[Entry]:
+    def _toc(self, value: Value, depth: int) -> Iterator[MenuEntry]:
         """Read Jupyter Book's _toc.yml, or the `toc` of myst.yml."""
         site = self._site
         for item in map(as_mapping, as_list(value) or [value]):
@@ -220,19 +220,19 @@ class _Reader:
             for page in toctree_pages(site, site.docs / "_toc", name) if name else ():
                 yield from self._page(page, label, depth)
             if not name:
-                yield Entry(depth, label)
+                yield MenuEntry(depth, label)
             for key in ("parts", "chapters", "sections", "subtrees", "entries", "children"):
                 yield from self._toc(item[key], depth + 1) if item.get(key) else ()
 
-    def _toctree(self, page: Path, label: str, depth: int) -> Iterator[Entry]:
+    def _toctree(self, page: Path, label: str, depth: int) -> Iterator[MenuEntry]:
         if page in self._seen or self._is_over(depth):
             return
         yield from self._page(page, label, depth)
         for tree in _TOCTREE.finditer(without_comments(text_at(page))):
             lines = [line.strip() for line in (tree[1] or tree[2] or "").splitlines()]
             options = dict(line.lstrip(":").partition(":")[::2] for line in lines)
-            is_quoted = Page(page).title is not None
-            yield Entry(depth + 1, options.get("caption", "").strip() if is_quoted else "")
+            is_quoted = PageHeader(page).title is not None
+            yield MenuEntry(depth + 1, options.get("caption", "").strip() if is_quoted else "")
             named = [one for line in lines if line for one in toctree_pages(self._site, page, line)]
             for child in reversed(named) if "reversed" in options else named:
                 yield from self._toctree(child, "", depth + 2)
@@ -248,16 +248,16 @@ class _Reader:
                 path = self._site.docs if is_known else path.parent
         return dict(found)
 
-    def _child(self, path: Path, label: str, depth: int) -> Iterator[Entry]:
+    def _child(self, path: Path, label: str, depth: int) -> Iterator[MenuEntry]:
         if path not in self._children:
             yield from self._page(path, label, depth)
         elif path not in self._seen:
             self._seen.add(path)
             settings = _folder_settings(path)
-            yield Entry(depth, label or as_text(settings.get("label") or settings.get("title")))
+            yield MenuEntry(depth, label or as_text(settings.get("label") or settings.get("title")))
             yield from self._contents(path, depth + 1)
 
-    def _contents(self, folder: Path, depth: int) -> Iterator[Entry]:
+    def _contents(self, folder: Path, depth: int) -> Iterator[MenuEntry]:
         """Yield table of contents entries for the pages and subfolders of `folder`.
 
         A file such as `.order`, or a front matter field such as `sidebar_position`, sets their order.

@@ -7,7 +7,7 @@ import os
 import re
 from pathlib import Path
 
-from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, Layout
+from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, SiteLayout
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS
 from pknd.formats.capture.sites.site import MARKDOWN
 from pknd.formats.capture.sites.sources import first_of, names_in, text_at
@@ -58,7 +58,7 @@ _SITE_PART = re.compile(
 )
 
 
-def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
+def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
     """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
     An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
@@ -91,7 +91,7 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
     return suffix in _CODE or is_theme or (suffix in _SETTINGS and (is_outside or path.parent == layout.docs))
 
 
-def _is_theme(path: Path, layout: Layout) -> bool:
+def _is_theme(path: Path, layout: SiteLayout) -> bool:
     """Tell whether a file belongs to the theme of a site whose root is any folder above it."""
     parts = path.parts[len(layout.top.parts) :]
     for depth, name in enumerate(parts):
@@ -106,14 +106,14 @@ def _is_theme(path: Path, layout: Layout) -> bool:
     return False
 
 
-def _is_repository(folder: Path, layout: Layout) -> bool:
+def _is_repository(folder: Path, layout: SiteLayout) -> bool:
     """Tell whether a folder is the top of the imported repository. A project below it may be an example."""
     # A zip or a drop wraps it in one more folder.
     is_top = folder == layout.top or (folder.parent == layout.top and len(names_in(layout.top)) == 1)
     return is_top and first_of(folder, _REPOSITORY) is not None
 
 
-def _is_tool(path: Path, layout: Layout) -> bool:
+def _is_tool(path: Path, layout: SiteLayout) -> bool:
     """Tell whether a repository runs a file: by its name, or by a `package.json` beside or just above it."""
     if _TOOL.fullmatch(path.name) and _is_repository(path.parent, layout):
         return True

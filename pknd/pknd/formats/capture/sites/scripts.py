@@ -12,7 +12,7 @@ _TOKEN = re.compile(
     re.DOTALL,
 )
 _OPENING, _CLOSING = ("{", "[", "("), ("}", "]", ")")
-_MOST_LEVELS = 40
+_MAX_DEPTH = 40
 
 
 def exported_value(source: str) -> Value:
@@ -46,7 +46,7 @@ class _Script:
         return self._named.get("exports") or last
 
     def _value(self, level: int) -> Value:
-        if self._peek() in (*_CLOSING, ",", "") or level > _MOST_LEVELS:
+        if self._peek() in (*_CLOSING, ",", "") or level > _MAX_DEPTH:
             return None
         word = self._take()
         if word == "[":

@@ -17,8 +17,8 @@ from pkn_protocol.file_formats import note_suffixes
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.folder import HiddenFiles, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, stated_rules
-from pknd.formats.capture.sites.generators import Generator, Layout
-from pknd.formats.capture.sites.sources import Page, as_text, joined_path, text_at
+from pknd.formats.capture.sites.generators import Generator, SiteLayout
+from pknd.formats.capture.sites.sources import PageHeader, as_text, joined_path, text_at
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import leading_heading, plain_title
 
@@ -35,11 +35,11 @@ _LABEL = re.compile(
 )
 _GITHUB = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
 _WEB = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
-_MOST_NAMESAKES = 50
+_MAX_SAME_NAME_PAGES = 50
 """Limit on pages with the same file name. Above it, a link must match exactly, not just by file name."""
 
 
-class Label(NamedTuple):
+class SiteLabel(NamedTuple):
     page: Path
     heading: str
 
@@ -51,7 +51,7 @@ class Site:
     """
 
     def __init__(
-        self, layout: Layout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
+        self, layout: SiteLayout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
     ) -> None:
         self.layout, self.root = layout, root
         self.generator, self.docs = layout.generator, layout.docs
@@ -68,7 +68,7 @@ class Site:
         """The site as release 0.4 read it. That kept digests of its readings, and none of the files."""
         layout = replace(self.layout, titles_by_name=False, is_azure=False)
         if layout.was_plain:
-            layout = Layout(Generator.NONE, self.root, self.root)
+            layout = SiteLayout(Generator.NONE, self.root, self.root)
         site = Site(layout, self.root, self._given_addresses, self._is_export)
         site.is_as_released = True
         return site
@@ -82,16 +82,18 @@ class Site:
         return frozenset(one.path for one in walk([top]) if one.problem is None and one.ignored is None)
 
     @cached_property
-    def pages(self) -> dict[Path, Page]:
-        return {path: Page(path) for path in sorted(self.files) if path.suffix.lower() in PAGES}
+    def pages(self) -> dict[Path, PageHeader]:
+        return {path: PageHeader(path) for path in sorted(self.files) if path.suffix.lower() in PAGES}
 
     @cached_property
-    def labels(self) -> dict[str, Label]:
+    def labels(self) -> dict[str, SiteLabel]:
         """Map from each link label in the site, such as MyST's `(intro)=`, to its page and heading."""
-        found: dict[str, Label] = {}
+        found: dict[str, SiteLabel] = {}
         for path in self.pages:
             for one in _LABEL.finditer(without_comments(text_at(path))):
-                found.setdefault((one[1] or one[2] or one[3]).lower(), Label(path, plain_title(one[4] or "")))
+                found.setdefault(
+                    (one[1] or one[2] or one[3]).lower(), SiteLabel(path, plain_title(one[4] or ""))
+                )
         return found
 
     @cached_property
@@ -128,7 +130,7 @@ class Site:
             path = joined_path(base, target.removeprefix("@site"))
             is_part = ".gitbook" in path.parts and self.hidden.has(path)
             if is_part or (path in self.files and path.is_relative_to(self.root)):
-                found = None if self._is_export(path) else Page(path).shared()
+                found = None if self._is_export(path) else PageHeader(path).shared()
                 return (
                     None if found is None or found.data is None or found.text is None else (path, found.text)
                 )
@@ -248,7 +250,7 @@ class Site:
         """
         parts = _key(route).split("/")
         pages = self._by_name.get(parts[-1], [])
-        if len(pages) > _MOST_NAMESAKES:
+        if len(pages) > _MAX_SAME_NAME_PAGES:
             return None
         shared = {path: len(set(parts) & set(self._route(path).split("/"))) for path in pages}
         best = [path for path in pages if shared[path] == max(shared.values())]

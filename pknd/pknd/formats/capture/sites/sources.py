@@ -15,12 +15,12 @@ import yaml
 
 from pkn_protocol.text.encodings import decode_other
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import read_error, unless_absent
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import leading_heading
 
@@ -82,7 +82,7 @@ def as_mapping(value: Value) -> dict[str, Value]:
     return value if isinstance(value, dict) else {}
 
 
-class Page:
+class PageHeader:
     """Lazy reader of the title and front matter of one page of an imported site."""
 
     def __init__(self, path: Path) -> None:
@@ -108,7 +108,7 @@ class Page:
             or ""
         )
 
-    def shared(self) -> Captured | None:
+    def shared(self) -> ParsedContent | None:
         """Parse the page so that other pages can quote it. Return None if it is unreadable or restricted."""
         try:
             found = capture_file(self.path)

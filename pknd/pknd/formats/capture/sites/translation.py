@@ -6,13 +6,13 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.sites import dialects, links, mdx, myst, tags
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.site import Site, href_to, spaced_name
 from pknd.formats.capture.sites.source_page import SourcePage, literal
-from pknd.formats.capture.sites.sources import Page, joined_path
+from pknd.formats.capture.sites.sources import PageHeader, joined_path
 from pknd.formats.capture.syntax.blocks import Kind
 from pknd.formats.capture.syntax.code import blanked, code_of, without_code
 from pknd.formats.capture.syntax.comments import without_comments
@@ -25,37 +25,37 @@ _SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
 _TITLE = re.compile(r"\s*#+ [^\r\n]*")
 _LINE_ENDS = "\r\n"
-_MOST_INCLUDES = 100
+_MAX_INCLUDES = 100
 """Limit on the includes in one page, counting nested includes."""
-_MOST_INCLUDED_CHARS = 1024 * 1024
+_MAX_INCLUDED_CHARS = 1024 * 1024
 
 
-def translated(captured: Captured, path: Path, site: Site, label: str = "") -> Captured:
+def translated(parsed: ParsedContent, path: Path, site: Site, label: str = "") -> ParsedContent:
     """Convert an imported page from its site's dialect, such as MDX or MyST, to pkn's Markdown. Blocking.
 
     `label` is the page's name in the site's menu, and serves as a fallback title.
     """
-    old = captured.text
-    if old is None or captured.data is None or captured.media_type != "text/markdown":
-        return captured
+    old = parsed.text
+    if old is None or parsed.data is None or parsed.media_type != "text/markdown":
+        return parsed
     is_plain = site.generator is Generator.NONE
     if is_plain and not (site.addresses or path.suffix == ".mdx" or any(sign in old for sign in _SIGNS)):
-        return captured
+        return parsed
     translation = _Translation(site, path)
     text = translation.text(old, path)
     has_subtitle = site.generator in (Generator.GITBOOK, Generator.WIKI_JS)
-    if has_subtitle and (said := Page(path).fields.get("description", "").split()):
+    if has_subtitle and (said := PageHeader(path).fields.get("description", "").split()):
         # In Wiki.js the first heading begins a section.
         heading = _TITLE.match(text) if site.generator is Generator.GITBOOK else None
         at = heading.end() if heading else 0
         text = f"{text[:at]}\n\n{literal(' '.join(said))}\n\n{text[at:].lstrip(_LINE_ENDS)}".lstrip(
             _LINE_ENDS
         )
-    captured = replace(captured, omissions=(*captured.omissions, *translation.page.omissions))
+    parsed = replace(parsed, omissions=(*parsed.omissions, *translation.page.omissions))
     if text != old:
-        captured = _with_text(captured, old, text, translation.page.comments)
-    is_titled = is_plain or (captured.stated_title and not site.layout.is_azure)
-    return captured if is_titled else _titled(captured, text, path, site, label)
+        parsed = _with_text(parsed, old, text, translation.page.comments)
+    is_titled = is_plain or (parsed.stated_title and not site.layout.is_azure)
+    return parsed if is_titled else _titled(parsed, text, path, site, label)
 
 
 class _Translation:
@@ -100,12 +100,12 @@ class _Translation:
 
     def _include(self, target: str) -> str | None:
         self._includes += 1
-        found = self.page.site.included(target, self._files[-1]) if self._includes <= _MOST_INCLUDES else None
+        found = self.page.site.included(target, self._files[-1]) if self._includes <= _MAX_INCLUDES else None
         if found is None or found[0] in self._files or len(self._files) > 8:
             return None
         path, text = found
         self._included_chars += len(text)
-        if self._included_chars > _MOST_INCLUDED_CHARS:
+        if self._included_chars > _MAX_INCLUDED_CHARS:
             return None
         return self.page.mask(self.text(self._rebased(without_comments(text), path), path).strip("\n"))
 
@@ -128,7 +128,7 @@ def _outside_code(text: str) -> str:
     return blanked(text, (code._replace(begin=text.find("\n", *code[:2]) + 1 or code.end) for code in blocks))
 
 
-def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> Captured:
+def _with_text(parsed: ParsedContent, old: str, text: str, comments: list[str]) -> ParsedContent:
     """Return a copy of a parsed page with its converted `text` in place of `old`.
 
     Update the title, tags and links, but keep the audience and other front matter. `comments` are the
@@ -137,32 +137,32 @@ def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> 
     # The blank fields keep the text's first lines from being read as front matter.
     new = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)
     in_text = set(links_of(without_comments(old)))
-    lost = set(hashtags(old)) - set(hashtags(text)) if captured.tags else set()
-    seen = tuple(dict.fromkeys((*(href for href in captured.links if href not in in_text), *new.links)))
+    lost = set(hashtags(old)) - set(hashtags(text)) if parsed.tags else set()
+    seen = tuple(dict.fromkeys((*(href for href in parsed.links if href not in in_text), *new.links)))
     hidden = {
-        *captured.hidden_links,
+        *parsed.hidden_links,
         *new.hidden_links,
         *(href for one in comments for href in possible_links(one)),
     }
     data = text.encode()
-    is_from_heading = not captured.stated_title and captured.heading
+    is_from_heading = not parsed.stated_title and parsed.heading
     return replace(
-        captured,
-        title=captured.stated_title
+        parsed,
+        title=parsed.stated_title
         or new.heading
-        or (Path(captured.name or "").stem if is_from_heading else captured.title),
+        or (Path(parsed.name or "").stem if is_from_heading else parsed.title),
         heading=new.heading,
         text=text,
         excerpt=None,
         data=data,
         size=len(data),
-        tags=tuple(tag for tag in captured.tags if tag not in lost),
+        tags=tuple(tag for tag in parsed.tags if tag not in lost),
         links=seen,
         hidden_links=tuple(sorted(hidden - set(seen))),
     )
 
 
-def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -> Captured:
+def _titled(parsed: ParsedContent, text: str, path: Path, site: Site, label: str) -> ParsedContent:
     level, heading = leading_heading(seen := without_comments(text))
     if site.layout.titles_by_name:
         # A heading with the same words has the signs that a file name cannot have.
@@ -177,7 +177,7 @@ def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -
         title = label if label and label != heading and site.title_counts[heading] > 1 else heading
     else:
         title = label or heading
-    return replace(captured, title=title or spaced_name(path))
+    return replace(parsed, title=title or spaced_name(path))
 
 
 def _letters(title: str) -> str:

@@ -8,7 +8,7 @@ from itertools import islice
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 
-MOST_SIGNS = 2_000
+MAX_AT_SIGNS = 2_000
 """Limit on the `@` signs examined in one text. A log or a chat export has many thousands."""
 SPACELESS = "\u0e00-\u0eff\u3040-\u30ff\u3400-\u9fff\uac00-\ud7af"
 """Scripts that put no space after a name: Thai, Lao, Japanese, Chinese and Korean."""
@@ -28,4 +28,4 @@ def at_signs(text: str) -> list[int]:
         _ADDRESS.sub(lambda address: " " * len(address[0]), line) if "@" in line else line
         for line in without_code(text).split("\n")
     )
-    return [found.start() for found in islice(_SIGN.finditer(prose), MOST_SIGNS)]
+    return [found.start() for found in islice(_SIGN.finditer(prose), MAX_AT_SIGNS)]

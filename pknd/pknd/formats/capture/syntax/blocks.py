@@ -63,11 +63,11 @@ _COMMENT_END, _DECLARATION_END, _BLANK = re.compile("-->"), re.compile(">"), re.
 _FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
 _DIAGRAM_END = re.compile(r"^ *:{3,}$")
 _FIELDS_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
-_MOST_DEPTH = 60
+_MAX_DEPTH = 60
 """Limit on nested containers. The renderer shows a deeper text as it was written."""
-_MOST_HEADING_LINES = 4
+_MAX_HEADING_LINES = 4
 """How far below a term an underline is looked for, which would make it a heading."""
-_MOST_VAIN_SEARCHES = 8
+_MAX_FAILED_SEARCHES = 8
 """Limit on searches for the end of a block that has none. Each may read the whole text."""
 
 
@@ -81,10 +81,10 @@ def blocks_of(text: str, closed: frozenset[str], *, has_indented: bool) -> Itera
 
     `closed` has the text's `closed_elements`. Without `has_indented`, no indentation makes code, as in MDX.
     """
-    return _Reader(text, closed, 4 if has_indented else len(text) + 1).blocks()
+    return _BlockReader(text, closed, 4 if has_indented else len(text) + 1).blocks()
 
 
-class _Reader:
+class _BlockReader:
     def __init__(self, text: str, closed: frozenset[str], code_indent: int) -> None:
         self._text, self._closed, self._code_indent = text, closed, code_indent
         lines = with_line_feeds(text).removeprefix("\ufeff").split("\n")
@@ -169,7 +169,7 @@ class _Reader:
 
     def _open_containers(self, number: int, rest: str) -> str:
         """Open the containers that begin on a line, and return the rest of it."""
-        while len(self._open) < _MOST_DEPTH and (found := _OPENING.match(words := self._words(rest))):
+        while len(self._open) < _MAX_DEPTH and (found := _OPENING.match(words := self._words(rest))):
             name, indent = found.lastgroup, len(rest) - len(words)
             if self._is_table(number, rest):
                 break
@@ -224,9 +224,9 @@ class _Reader:
             return (last, Kind.FENCED) if (last := self._search(end, _DIAGRAM_END)) else None
         if name == "callout" and self._is_callout_mark(words):
             self._callouts += 0 if words[0] == "{" else 1 if words.strip(":") else -1
-        elif name == "admonition" and len(self._open) < _MOST_DEPTH:
+        elif name == "admonition" and len(self._open) < _MAX_DEPTH:
             self._enter(_ADMONITION, 3 + len(found[name]))
-        elif name == "tab" and len(self._open) < _MOST_DEPTH:
+        elif name == "tab" and len(self._open) < _MAX_DEPTH:
             first = self._within(self._next_filled(end)) or ""
             if (width := len(first) - len(first.lstrip(" "))) > (indent := len(rest) - len(words)):
                 self._enter(_OTHER, min(width, indent + 4))
@@ -264,7 +264,7 @@ class _Reader:
         below = number + 2 if self._within(number + 1) == "" else number + 1
         is_term = (self._within(below) or "").lstrip(" ").startswith((": ", "~ "))
         last = number
-        while not self._is_last(last) and not (is_term and last > number + _MOST_HEADING_LINES):
+        while not self._is_last(last) and not (is_term and last > number + _MAX_HEADING_LINES):
             last += 1
         if _UNDERLINE.fullmatch(self._words(self._within(last + 1) or "")):
             return last + 2
@@ -327,7 +327,7 @@ class _Reader:
 
     def _search(self, number: int, closing: re.Pattern[str]) -> int | None:
         """Find the line behind the next one that closes a block."""
-        while self._vain_searches < _MOST_VAIN_SEARCHES and (line := self._within(number)) is not None:
+        while self._vain_searches < _MAX_FAILED_SEARCHES and (line := self._within(number)) is not None:
             number += 1
             if closing.search(line):
                 return number

@@ -57,7 +57,7 @@ _LOOP = re.compile(r"""\bfor(?: +/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +\Z"""
 _LOOP_VARIABLE = re.compile(r"%%[a-z] +in +\(", re.IGNORECASE)
 _NO_VARIABLE = r"(?i)%%(?!(?:~[a-z]*)?[a-z](?![a-z]))"
 _LONE_RETURN = re.compile(r"\r(?!\n)")
-_MOST_READINGS = 8
+_MAX_PASSES = 8
 """Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _NEAR_CHARS = 80
 """How far to look back in a line. The limit keeps the time for a very long line linear."""
@@ -155,7 +155,7 @@ class _Scanner:
     def __init__(self, text: str, *, knows_code: bool = True, knows_loops: bool = True) -> None:
         self._text, self._knows_code, self._knows_loops = text, knows_code, knows_loops
         self._loop_end = 0
-        self._budget = _MOST_READINGS * len(text)
+        self._budget = _MAX_PASSES * len(text)
         self._places: dict[str, list[int]] = {}
         self._ticks: dict[int, list[int]] = defaultdict(list)
         for run in re.finditer("`+", text):

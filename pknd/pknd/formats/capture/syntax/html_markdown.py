@@ -10,7 +10,7 @@ from typing import Any
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.html import visible_text
 
-_MOST_LEVELS = 60
+_MAX_NESTING = 60
 """Limit on nesting. Deeper elements are read as plain text."""
 _BLOCKS = frozenset(
     {
@@ -34,7 +34,7 @@ _SPECIAL = re.compile(
 )
 _ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
 _BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
-_MOST_SPAN = 64
+_MAX_TRACKED_COLUMNS = 64
 """Limit on the table columns in which merged cells are tracked."""
 CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Characters that lxml reads, but refuses to put into an element."""
@@ -135,7 +135,7 @@ class Converter:
         return text
 
     def _is_too_deep(self, level: int) -> bool:
-        return level > _MOST_LEVELS
+        return level > _MAX_NESTING
 
     def _entry(self, element: Element, level: int) -> str:
         return joined(self.blocks(element, level, Sort.LINE))
@@ -148,7 +148,7 @@ class Converter:
 
         `level` is the nesting depth. `sort` says whether loose text becomes paragraphs or single lines.
         """
-        if level > _MOST_LEVELS:
+        if level > _MAX_NESTING:
             return [Block(self._text("".join(element.itertext())), sort)]
         found: list[Block] = []
         run = [self._anchor(element), self._text(element.text)]
@@ -260,7 +260,7 @@ class Converter:
         if name in ("code", "tt", "kbd", "samp"):
             text = " ".join("".join(element.itertext()).split())
             return f"`{text}`" if text and "`" not in text else self._text(text)
-        if level > _MOST_LEVELS:
+        if level > _MAX_NESTING:
             return self._text("".join(element.itertext()))
         text = self._run(element, level)
         if name == "a" and (target := element.get("href")):
@@ -314,7 +314,7 @@ def table_text(rows: Sequence[Sequence[Element]], text_of: Callable[[Element], s
         cells = ["" if cell is None else text_of(cell).replace("|", "\\|") for cell in row]
         cells = ["<br>".join(filter(None, map(str.strip, cell.split("\n")))) for cell in cells]
         # Only the head must have all columns. One wide row would else multiply the size of the text.
-        cells += [""] * ((min(width, _MOST_SPAN) if lines else width) - len(cells))
+        cells += [""] * ((min(width, _MAX_TRACKED_COLUMNS) if lines else width) - len(cells))
         lines.append(f"| {' | '.join(cells)} |")
     lines.insert(1, "|" + " --- |" * width)
     return "\n".join(lines)
@@ -333,7 +333,7 @@ def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
             # Positions that a merged cell covers stay empty.
             while covered_until.get(len(line), 0) > number:
                 line.append(None)
-            for column in range(len(line), min(len(line) + _number(cell, "colspan"), _MOST_SPAN)):
+            for column in range(len(line), min(len(line) + _number(cell, "colspan"), _MAX_TRACKED_COLUMNS)):
                 covered_until[column] = number + _number(cell, "rowspan")
             line.append(cell)
         yield line

@@ -17,27 +17,27 @@ from pknd.formats.capture.syntax.code import CODE, CODE_MARKS, blanked, stretche
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.extensions import DESTINATION
 
-_MOST_CHARS = 1000
+_MAX_TARGET_CHARS = 1000
 """Limit on a link's target, longer than any path that people write."""
 # The target of [shown](target "title"): brackets in it are paired.
 _INLINE = re.compile(
-    rf"\]\(\s*+(?:<([^<>\n]{{1,{_MOST_CHARS}}}+)>"
-    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)"
+    rf"\]\(\s*+(?:<([^<>\n]{{1,{_MAX_TARGET_CHARS}}}+)>"
+    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MAX_TARGET_CHARS}}}+\)){{1,{_MAX_TARGET_CHARS}}}+)"
     r'(?:\n[\s>]{0,99}+(?:"[^"]{0,999}+" *)?)?\))'
 )
 # What may stand behind a target: a title, or the size of a picture.
 _TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
 _SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
 _DEFINITION = re.compile(
-    rf"^[ \t>*+:\d.)-]{{0,80}}+\[(?!\^)((?>[^\[\]\\\n]|\\.){{1,{_MOST_CHARS}}}+)\]:"
+    rf"^[ \t>*+:\d.)-]{{0,80}}+\[(?!\^)((?>[^\[\]\\\n]|\\.){{1,{_MAX_TARGET_CHARS}}}+)\]:"
     r"[ \t]*+(?:\n[ \t>]*+)?(?:<([^<>\n]+)>|(\S+))",
     re.MULTILINE,
 )
-_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MOST_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
-_WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MOST_CHARS}}}+)\](?:\]|\[)")
+_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MAX_TARGET_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
+_WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MAX_TARGET_CHARS}}}+)\](?:\]|\[)")
 _PKN = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
 _ELEMENT = re.compile(
-    rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MOST_CHARS}}}+)>",
+    rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MAX_TARGET_CHARS}}}+)>",
     re.IGNORECASE,
 )
 _ATTRIBUTE = re.compile(

@@ -16,9 +16,9 @@ _PLAYERS = ("video", "audio")
 _WORD = re.compile(r"[^\W\d_]+|\d+")
 _SEARCHED_CHARS = 100_000_000
 """Limit on the characters that one comparison searches, which takes under a second."""
-_MOST_CHARS = 4_000_000
+_MAX_TEXT_CHARS = 4_000_000
 """A longer text is not compared, since the lists of its words would take hundreds of megabytes."""
-_MOST_WORDS, _WORD_CHARS = 8, 30
+_MAX_LOST_WORDS, _WORD_CHARS = 8, 30
 """So much lets the user find the place."""
 
 
@@ -51,17 +51,18 @@ def words_in(text: str) -> list[str]:
 
 def lost_words(before: str, after: str) -> tuple[str, ...]:
     """List the first words that are rarer after a conversion than before it."""
-    if not before or max(len(before), len(after)) > _MOST_CHARS:
+    if not before or max(len(before), len(after)) > _MAX_TEXT_CHARS:
         return ()
     given, kept = words_in(before), words_in(after)
     # Markup may divide a word or join two, so each suspect is also looked for without the gaps.
     all_given, all_kept = "".join(given), "".join(kept)
     suspects = islice(Counter(given) - Counter(kept), _SEARCHED_CHARS // (len(before) + len(after) + 1))
     lost = (word[:_WORD_CHARS] for word in suspects if all_kept.count(word) < all_given.count(word))
-    return tuple(islice(lost, _MOST_WORDS))
+    return tuple(islice(lost, _MAX_LOST_WORDS))
 
 
 def lost_words_warning(words: tuple[str, ...]) -> str:
     return (
-        f'the page lacks some words of the file, such as "{" ".join(words[:_MOST_WORDS])}"; add them by hand'
+        f'the page lacks some words of the file, such as "{" ".join(words[:_MAX_LOST_WORDS])}"; '
+        "add them by hand"
     )

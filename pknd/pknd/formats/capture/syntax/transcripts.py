@@ -16,9 +16,9 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.text.passages import UNSPACED
 from pknd.formats.capture.syntax.entities import unescape
 
-_PARAGRAPH_SECONDS, _MOST_SECONDS = 20, 30
+_PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
 """A paragraph ends with the first sentence after this time, or else with the first cue after that."""
-_MOST_PARAGRAPHS = 10_000
+_MAX_PARAGRAPHS = 10_000
 """Enough for a day of talk. The last one takes the rest, so that no file makes a page of a million."""
 _REMEMBERED = 16
 """Transcripts in the cache: one answer's results. Reading an hour's cues takes some 20 ms."""
@@ -40,8 +40,8 @@ _LABELLED = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
 _LABELLED_SHARE = 0.8
 _WITHIN_UNSPACED = re.compile(rf"(?<=[{UNSPACED}])\n(?=[{UNSPACED}])")
 _NAME_WORDS = 4
-_LEAST_TURNS = 3
-_MOST_ROLLING = 4
+_MIN_SPEAKER_TURNS = 3
+_MAX_REPEATED_LINES = 4
 """Lines that a cue may repeat from the one before."""
 _SENTENCE_END = re.compile(r"""[.!?…。！？]["'”»)\]]?\Z""")
 _IN_EXCERPT = re.compile(
@@ -136,7 +136,7 @@ def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
                     voice = _unescaped(part)
                 elif words := _unescaped(_TAG.sub("", _BREAK.sub(" ", part))):
                     shown.append(Paragraph(0, words, voice))
-        sizes = range(min(len(before), len(shown), _MOST_ROLLING), 0, -1) if start <= ended else ()
+        sizes = range(min(len(before), len(shown), _MAX_REPEATED_LINES), 0, -1) if start <= ended else ()
         repeated = next((size for size in sizes if before[-size:] == shown[:size]), 0)
         if shown[repeated:]:
             yield [line._replace(seconds=start) for line in shown[repeated:]]
@@ -165,7 +165,7 @@ def _with_names(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
         is_like_name = (
             small < _NAME_WORDS if line in labels else has_names and len(words) <= _NAME_WORDS and not small
         )
-        if found and (is_like_name or counts[found[1]] >= _LEAST_TURNS):
+        if found and (is_like_name or counts[found[1]] >= _MIN_SPEAKER_TURNS):
             yield Paragraph(line.seconds, line.text[found.end() :], found[1].strip())
         else:
             yield line
@@ -175,8 +175,8 @@ def _paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
     """Join lines. A line without a speaker continues the one before."""
     first, words, number = Paragraph(0, ""), list[str](), 1
     for line in lines:
-        if words and number < _MOST_PARAGRAPHS:
-            most = _PARAGRAPH_SECONDS if _SENTENCE_END.search(words[-1][-2:]) else _MOST_SECONDS
+        if words and number < _MAX_PARAGRAPHS:
+            most = _PARAGRAPH_SECONDS if _SENTENCE_END.search(words[-1][-2:]) else _MAX_PARAGRAPH_SECONDS
             is_turn = line.speaker not in (None, first.speaker)
             if is_turn or not 0 <= line.seconds - first.seconds < most:
                 yield first._replace(text=_joined(words))

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from pknd.formats.capture.traces.changes import BadFormat, Change, Read, blanked
 
-_MOST_BOXES = 4096
-_MOST_META_BYTES = 4 * 1024 * 1024
+_MAX_BOXES = 4096
+_MAX_META_BYTES = 4 * 1024 * 1024
 _XMP = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
 _TITLES = b"mdir"
 """Handler type of an MP4 `meta` box that holds only a title and cover art. Such a box is not erased."""
@@ -23,7 +23,7 @@ _MOTION = b"mpvd"
 """Box with the video of a motion photo, which has its own GPS location."""
 _JPEG_XL = b"JXL "
 _JPEG_XL_TOLD = frozenset({b"Exif", b"xml ", b"jumb", b"brob", b"jbrd"})
-_MOST_CHUNKS = 16_384
+_MAX_CHUNKS = 16_384
 """Limit on the chunks of a track. Cameras write one or two a second."""
 
 
@@ -43,7 +43,7 @@ def is_boxes(head: bytes) -> bool:
 def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
     """Yield the sections (boxes) of an MP4-like file that lie between two byte offsets."""
     at = begin
-    for _ in range(_MOST_BOXES):
+    for _ in range(_MAX_BOXES):
         # QuickTime ends a list with four zeros.
         if at + 8 > end:
             return
@@ -122,7 +122,7 @@ def _is_telemetry(read: Read, track: Box) -> bool:
 def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
     """Yield the byte ranges of an MP4 file that hold the data of one track, such as its GPS track."""
     table = _inner(read, track, b"mdia", b"minf", b"stbl")
-    if table is None or table.end - table.begin > _MOST_META_BYTES:
+    if table is None or table.end - table.begin > _MAX_META_BYTES:
         raise BadFormat
     found = {
         box.kind: _Table(read(box.begin + 4, box.end - box.begin - 4))
@@ -138,7 +138,7 @@ def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
     size_of_all = sizes.number(4)
     sizes.number(4)
     count, samples = places.number(4), 0
-    if count > _MOST_CHUNKS:
+    if count > _MAX_CHUNKS:
         raise BadFormat
     for chunk in range(1, count + 1):
         samples = samples_from.get(chunk, samples)
@@ -155,7 +155,7 @@ def _blank(box: Box) -> tuple[Change, Change]:
 
 def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
     """Yield the edits that erase the Exif and XMP metadata of a HEIC or MP4-like file."""
-    if meta.end - meta.begin > _MOST_META_BYTES:
+    if meta.end - meta.begin > _MAX_META_BYTES:
         raise BadFormat
     found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
     # Without a table of contents the metadata cannot be located, so the whole box is erased.

@@ -21,7 +21,7 @@ _COMMENT, _SCAN, _END = 0xFE, 0xDA, 0xD9
 _MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
 """Pattern for a JPEG marker that starts a segment or ends the picture."""
 _FIRST_WINDOW_BYTES, _WINDOW_BYTES = 4096, 1024 * 1024
-_MOST_SEGMENT_BYTES = 64 * 1024
+_MAX_SEGMENT_BYTES = 64 * 1024
 _PNG_TOLD = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
 _WEBP_DRAWN = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
 _WEBP_TOLD = {b"EXIF": 0x08, b"XMP ": 0x04}
@@ -119,7 +119,7 @@ def png_changes(read: Read, size: int) -> list[Change]:
             return [*gone, Change(at, size)]
         end = min(at + 12 + int.from_bytes(head[:4], "big"), size)
         if kind in _PNG_TOLD:
-            turned = _turned(read(at + 8, min(end - at, _MOST_SEGMENT_BYTES))) if kind == b"eXIf" else 1
+            turned = _turned(read(at + 8, min(end - at, _MAX_SEGMENT_BYTES))) if kind == b"eXIf" else 1
             gone.append(Change(at, end, _png_turning(turned) if turned != 1 else b""))
         at = end
         if kind == b"IEND":

@@ -17,8 +17,8 @@ _TOLD = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
 _PREVIEW = 0x002E
 """Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
 _TYPE_BYTES = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
-_MOST_FOLDERS = 16
-_MOST_ENTRIES = 4096
+_MAX_TAG_TABLES = 16
+_MAX_ENTRIES = 4096
 
 
 def is_tiff(head: bytes) -> bool:
@@ -32,7 +32,7 @@ def tiff_changes(read: Read) -> list[Change]:
     order = _ORDERS[read(0, 2)]
     (at,) = struct.unpack(f"{order}I", read(4, 4))
     gone: list[Change] = []
-    for _ in range(_MOST_FOLDERS):
+    for _ in range(_MAX_TAG_TABLES):
         if not at:
             return gone
         entries, following = _folder(read, order, at)
@@ -81,7 +81,7 @@ def _folder(read: Read, order: str, at: int) -> tuple[list[tuple[int, int, int, 
         raise BadFormat
     (count,) = struct.unpack(f"{order}H", head)
     table = read(at + 2, 12 * count + 4)
-    if count > _MOST_ENTRIES or len(table) < 12 * count:
+    if count > _MAX_ENTRIES or len(table) < 12 * count:
         raise BadFormat
     # An entry of this table (IFD) is: tag, type, count, its own offset, and the value or the value's offset.
     entries = [

@@ -17,7 +17,7 @@ COVERED = "covered"
 """Tag for the place of a cell that a merged one covers. The text has it as an empty cell."""
 READING = "reading"
 """Tag for the pronunciation above a word (ruby). The text lacks it, so that the word stays whole."""
-MOST_SPAN = 1000
+MAX_SPAN = 1000
 """Browsers accept no larger `colspan`."""
 _ENTRY = re.compile("\ufdd0(\\d)([^\ufdd0\ufdd1]*)\ufdd1")
 """Level and label of a list's entry, between two code points that no text may have."""
@@ -47,7 +47,7 @@ def write(into: Element, text: str) -> None:
 def cell(row: Element, columns: int = 1, rows: int = 1, tag: str = "td") -> Element:
     """Add a cell that may span others."""
     spans = {"colspan": columns, "rowspan": rows}
-    return element(tag, row, **{name: str(min(span, MOST_SPAN)) for name, span in spans.items() if span > 1})
+    return element(tag, row, **{name: str(min(span, MAX_SPAN)) for name, span in spans.items() if span > 1})
 
 
 def entry_mark(level: int, label: str) -> str:

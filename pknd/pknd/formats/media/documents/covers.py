@@ -15,7 +15,7 @@ from pknd.formats.media.documents.package import attribute, is_within, name_of
 
 _PAGE_PARAGRAPHS = 50
 """A shape lies on the page of its anchor."""
-_MOST_PLACES = 1000
+_MAX_COMPARED_OBJECTS = 1000
 _VML_SHAPES = ("shape", "rect", "roundrect", "oval", "polyline", "curve")
 _DRAWN = (*_VML_SHAPES, *SHAPES, "wsp", "anchor", "frame", "blip", "imagedata")
 _RTF_MARK = re.compile(r"\\(par|shp|do|nonshppict\s*\{\\pict|pict)\b")
@@ -60,7 +60,11 @@ def covered_in_rtf(source: str) -> list[int]:
         elif mark in ("shp", "do"):
             shapes.append(paragraph)
     return sorted(
-        {number for shape in shapes[:_MOST_PLACES] for number in _nearest(shape, enumerate(pictures, 1))}
+        {
+            number
+            for shape in shapes[:_MAX_COMPARED_OBJECTS]
+            for number in _nearest(shape, enumerate(pictures, 1))
+        }
     )
 
 
@@ -75,7 +79,7 @@ def _covered_in(
             pictures.append((paragraph, {part, *part.iterancestors()}))
         if covers(part):
             shapes.append((paragraph, part))
-    for place, shape in shapes[:_MOST_PLACES]:
+    for place, shape in shapes[:_MAX_COMPARED_OBJECTS]:
         others = ((number, at) for number, (at, frames) in enumerate(pictures, 1) if shape not in frames)
         # Such a shape stands before the text, whichever page it lies on.
         is_anywhere = attribute(shape, "anchor-type") == "page"
@@ -84,6 +88,6 @@ def _covered_in(
 
 
 def _nearest(shape: int, pictures: Iterable[tuple[int, int]]) -> Iterator[int]:
-    distances = {number: abs(place - shape) for number, place in islice(pictures, _MOST_PLACES)}
+    distances = {number: abs(place - shape) for number, place in islice(pictures, _MAX_COMPARED_OBJECTS)}
     reach = min(min(distances.values(), default=0) + 2, _PAGE_PARAGRAPHS)
     return (number for number, distance in distances.items() if distance <= reach)

@@ -15,7 +15,7 @@ from pknd.formats.media.documents.word import SIMPLER
 from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden
 from pknd.formats.missing_text import Problem
 
-_MOST_PICTURES = 1000
+_MAX_PICTURES = 1000
 
 
 def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
@@ -28,7 +28,7 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
     lost, lost_pictures = lost_words(found.expected, " ".join(root.itertext())), 0
     for picture in root.iter("img"):
         name, words = picture.get("src", ""), picture.get("alt", "")
-        if suffix_of(name) in PICTURE_TYPES and len(numbers) < _MOST_PICTURES:
+        if suffix_of(name) in PICTURE_TYPES and len(numbers) < _MAX_PICTURES:
             picture.set("src", str(numbers.setdefault(name, len(numbers))))
         else:
             lost_pictures += 1

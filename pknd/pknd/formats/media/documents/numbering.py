@@ -15,7 +15,7 @@ _ROMAN = tuple(
     )
 )
 _PLACE = re.compile(r"%([1-9])")
-_MOST_SPELLED = 4000
+_MAX_LETTERED_NUMBER = 4000
 """Larger numbers are written in digits, whatever their style."""
 
 
@@ -60,7 +60,7 @@ class Count:
 def _spelled(number: int, style: str) -> str:
     if not style:
         return ""
-    if style not in ("a", "A", "i", "I") or not 0 < number < _MOST_SPELLED:
+    if style not in ("a", "A", "i", "I") or not 0 < number < _MAX_LETTERED_NUMBER:
         return str(number).zfill(2 if style == "01" else 1)
     text = ""
     if style in "aA":

@@ -6,7 +6,7 @@ import posixpath
 from collections.abc import Callable, Iterator
 from typing import BinaryIO
 
-from pknd.formats.media.documents.blocks import COVERED, MOST_SPAN, Element, cell, element, write
+from pknd.formats.media.documents.blocks import COVERED, MAX_SPAN, Element, cell, element, write
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, attribute, integer, name_of, resolved
 from pknd.formats.media.documents.pictures import amount, picture_name
@@ -131,7 +131,7 @@ class Blocks:
             self._add(source, cell(row, integer(source.get("gridSpan")), integer(source.get("rowSpan"))))
         else:
             # Word, unlike PowerPoint, has no elements for the covered cells.
-            columns = min(integer(attribute(span, "val")), MOST_SPAN)
+            columns = min(integer(attribute(span, "val")), MAX_SPAN)
             self._add(source, cell(row, columns))
             row.extend(element(COVERED) for _ in range(columns - 1))
 

@@ -11,7 +11,7 @@ from pkn_protocol.file_formats import suffix_of
 from pknd.formats.media.documents.blocks import (
     BULLET,
     COVERED,
-    MOST_SPAN,
+    MAX_SPAN,
     READING,
     Element,
     cell,
@@ -156,7 +156,7 @@ class _Blocks:
                 self._add_list(source, into, 0, "", None)
                 return
             case "table-cell" | "covered-table-cell":
-                for _ in range(min(integer(attribute(source, "number-columns-repeated")), MOST_SPAN)):
+                for _ in range(min(integer(attribute(source, "number-columns-repeated")), MAX_SPAN)):
                     if name == "table-cell":
                         tag = "th" if is_within(source, "{*}table-header-rows") else "td"
                         cell(into, *_spans(source), tag).extend(self.of(source))

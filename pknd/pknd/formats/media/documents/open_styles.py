@@ -8,7 +8,7 @@ from pknd.formats.media.documents.package import attribute, integer, name_of
 
 OUTLINE = "\0"
 """Name for the list style of headings."""
-_MOST_BASES = 20
+_MAX_INHERITANCE_DEPTH = 20
 SHAPES = ("custom-shape", "rect", "ellipse", "circle", "polygon", "path")
 _FAMILIES = {
     "p": "paragraph",
@@ -51,7 +51,7 @@ class OpenStyles:
         if key not in self._whole:
             found: dict[str, str] = {}
             name = key[1]
-            for _ in range(_MOST_BASES):
+            for _ in range(_MAX_INHERITANCE_DEPTH):
                 own = self._own.get((key[0], name), {})
                 found = own | found
                 if name == "Title":

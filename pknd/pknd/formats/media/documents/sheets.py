@@ -11,7 +11,7 @@ from pknd.formats.media.documents.extraction import TEXT_CHARS, Extraction, Unre
 from pknd.formats.media.facts import Hidden
 from pknd.formats.missing_text import Problem
 
-MOST_ROWS, MOST_COLUMNS, MOST_CELLS = 1000, 100, 20_000
+MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Limits of the table that is shown. A browser takes seconds for a larger one."""
 LAST_COLUMN = 16_384
 _STRUCK = re.compile("~~([^~]+)~~")
@@ -32,7 +32,7 @@ class Sheet:
 
     def passes_over(self, rows: int = 1) -> bool:
         """Tell whether rows with text are only counted, since the table that is wanted is full."""
-        is_full = self._found.layout is not None and len(self._rows) >= MOST_ROWS
+        is_full = self._found.layout is not None and len(self._rows) >= MAX_ROWS
         self._passed += rows * is_full
         return is_full
 
@@ -81,8 +81,8 @@ class Sheet:
     def _table(
         self, rows: list[int], columns: list[int], spans: dict[tuple[int, int], tuple[int, int]]
     ) -> list[Element]:
-        across = columns[:MOST_COLUMNS]
-        down = rows[: min(MOST_ROWS, MOST_CELLS // len(across))]
+        across = columns[:MAX_COLUMNS]
+        down = rows[: min(MAX_ROWS, MAX_CELLS // len(across))]
         table, first = element("table"), self._rows[down[0]]
         has_head = len(down) > 1 and all(first.get(one, "")[:1].isalpha() for one in across[1:] or across)
         for row in down:

@@ -14,7 +14,7 @@ from typing import BinaryIO
 from lxml import etree
 
 from pknd.formats.capture.syntax.lost_words import lost_words
-from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
+from pknd.formats.media.documents.blocks import BULLET, MAX_SPAN, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.covers import covered_in_word
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
@@ -39,7 +39,7 @@ from pknd.formats.missing_text import Problem
 
 _NOTES = ("footnotes", "endnotes")
 _BESIDE = ("diagramData", "chart", "comments", "header", "footer")
-_MOST_ELEMENTS = 60_000
+_MAX_ELEMENTS = 60_000
 """Mammoth takes some seconds for so many. A longer document gets a simpler layout."""
 SIMPLER = "pkn shows this document without its emphasis and links. The original file has them."
 _RUBY_FIELD = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
@@ -57,7 +57,7 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
     layout = None
     if found.layout is not None:
         found.expected = "".join(text for tree in trees.values() for text in _all_text(tree))
-        if settler.elements <= _MOST_ELEMENTS:
+        if settler.elements <= _MAX_ELEMENTS:
             layout = word_layout(package, trees, settler.style_names(), found)
         if layout is not None and lost_words(found.expected, " ".join(layout.itertext())):
             layout = None
@@ -176,7 +176,7 @@ class _Settler:
                         self._hide(run, Hidden.TEXT)
                 formula.getparent().replace(formula, _run(paragraph, linear(formula)))
         for row in root.iter("{*}tr"):
-            skipped = min(integer(value(row, "trPr/gridBefore"), 0), MOST_SPAN)
+            skipped = min(integer(value(row, "trPr/gridBefore"), 0), MAX_SPAN)
             row[:0] = [sibling(row, "tc") for _ in range(skipped)]
         for look in root.iter("{*}tblLook"):
             rows = look.getparent().getparent().findall("{*}tr")

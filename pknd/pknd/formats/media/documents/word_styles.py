@@ -21,7 +21,7 @@ _NUMBER_STYLES = {
     "none": "",
 }
 _HEADING = re.compile(r"(?i)heading ?([1-9])")
-_MOST_BASES = 20
+_MAX_INHERITANCE_DEPTH = 20
 _SWITCHES = ("{*}vanish", "{*}strike", "{*}dstrike")
 
 
@@ -49,7 +49,7 @@ class Styles:
 
     def chain(self, name: str | None) -> Iterator[Element]:
         """Yield a style and those that it is based on."""
-        for _ in range(_MOST_BASES):
+        for _ in range(_MAX_INHERITANCE_DEPTH):
             if (style := self._by_id.get(name or "")) is None:
                 return
             yield style

@@ -15,9 +15,9 @@ from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import dataclass, value_class
-from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, CaptureError, ItemKind
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.reading import file_name, shown, stem_of, title_of
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
 from pknd.formats.capture.syntax.html_documents import clear_hidden, document_text, markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
@@ -34,7 +34,7 @@ from pknd.formats.media.reader import MediaReader
 DOCUMENT, HTML = "document", "html"
 MARKUPS = ("dokuwiki", "mediawiki", "rst", "asciidoc")
 """By pandoc's names."""
-MOST_BYTES = 128 * 1024 * 1024
+MAX_FILE_BYTES = 128 * 1024 * 1024
 """Of a file, and of its pictures together. They are held in memory."""
 PICTURE_CURE = "paste a screenshot of each from the original"
 _SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
@@ -64,10 +64,10 @@ class Losses:
 
 
 @value_class
-class Page:
+class ConvertedPage:
     """A converted file. Its text links to `pictures` and to the `original` by their names."""
 
-    captured: Captured
+    parsed: ParsedContent
     pictures: dict[str, bytes] = field(default_factory=dict)
     original: str | None = None
     losses: Losses = field(default_factory=Losses)
@@ -96,13 +96,13 @@ class PageConverter:
         self._project_of = cache(project_of)
         self._labels = cache(labels_below)
 
-    def page(self, path: Path, syntax: str, read: Captured) -> Page:
+    def page(self, path: Path, syntax: str, read: ParsedContent) -> ConvertedPage:
         """Convert a file. The page keeps the readers, tags and date that were `read` from it.
 
         Raises:
             CaptureError: the file cannot be converted. It is a `NoPandoc` if that program is missing.
         """
-        if read.size > (MOST_BYTES if syntax in (DOCUMENT, HTML) else REFERENCE_ABOVE_BYTES):
+        if read.size > (MAX_FILE_BYTES if syntax in (DOCUMENT, HTML) else REFERENCE_ABOVE_BYTES):
             raise _refusal(path, "it is too large")
         data = path.read_bytes() if read.data is None else read.data
         pictures = _Pictures(stem_of(path))
@@ -133,7 +133,7 @@ class PageConverter:
         content = f"{text.strip()}\n".encode("utf-8", "replace")
         if len(content) > REFERENCE_ABOVE_BYTES:
             raise _refusal(path, "its text is too long to be edited")
-        captured = replace(
+        parsed = replace(
             read,
             kind=ItemKind.NOTE,
             title=title or title_of(path),
@@ -148,11 +148,11 @@ class PageConverter:
             hidden_links=(),
         )
         seen = {name: one for name, one in pictures.by_name.items() if quote(name) in text}
-        return Page(captured, seen, original, losses)
+        return ConvertedPage(parsed, seen, original, losses)
 
     def _document(
-        self, path: Path, data: bytes, read: Captured, pictures: _Pictures, losses: Losses
-    ) -> tuple[Element, Captured]:
+        self, path: Path, data: bytes, read: ParsedContent, pictures: _Pictures, losses: Losses
+    ) -> tuple[Element, ParsedContent]:
         part = reader_of(data)
         facts = self._media.layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], part, len(data))
         if facts.problem is not None or not facts.html:
@@ -198,7 +198,7 @@ class _Pictures:
     def __init__(self, stem: str) -> None:
         self._stem = _NOT_IN_NAMES.sub("-", stem)[:40].strip("-") or "document"
         self.by_name: dict[str, bytes] = {}
-        self._left = MOST_BYTES
+        self._left = MAX_FILE_BYTES
 
     def name(self, data: bytes, suffix: str) -> str:
         return f"{self._stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"

@@ -9,9 +9,9 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.regular_files import NotRegular, open_regular
 
-_MOST_FILES = 20_000
-_MOST_BYTES = 1024 * 1024
-_MOST_LEVELS = 8
+_MAX_FILES = 20_000
+_MAX_FILE_BYTES = 1024 * 1024
+_MAX_FOLDER_LEVELS = 8
 _RST_TITLE = r"(?:[!-/:-@\[-`{-~]{2,}\n)? ?(?P<title>\S.*)\n(?P<line>[!-/:-@\[-`{-~])(?P=line)+ *$"
 _RST_LABEL = re.compile(rf"(?m)^ *\.\. _`?(?P<name>[^:`\n]+)`?: *$(?=(?>\s+\.\. _.*)*+\s*{_RST_TITLE}|)")
 _ADOC_TITLE = r"=+ +(?P<title>.*)"
@@ -38,7 +38,7 @@ class Labels:
 
 def project_of(folder: Path, suffix: str) -> Path:
     """Find the top of the project in which a folder lies."""
-    above = [folder, *folder.parents][:_MOST_LEVELS]
+    above = [folder, *folder.parents][:_MAX_FOLDER_LEVELS]
     for one in above:
         if (one / "conf.py").is_file() or (one / "antora.yml").is_file():
             return one
@@ -52,10 +52,10 @@ def project_of(folder: Path, suffix: str) -> Path:
 def labels_below(project: Path, suffix: str) -> Labels:
     label, first = (_RST_LABEL, _RST_FIRST) if suffix.lower().startswith(".r") else (_ADOC_LABEL, _ADOC_FIRST)
     found = Labels({}, {})
-    for path in sorted(islice(project.rglob(f"*{suffix}"), _MOST_FILES)):
+    for path in sorted(islice(project.rglob(f"*{suffix}"), _MAX_FILES)):
         try:
             with open_regular(path) as file:
-                text = file.read(_MOST_BYTES).decode("utf-8", "replace").replace("\r\n", "\n")
+                text = file.read(_MAX_FILE_BYTES).decode("utf-8", "replace").replace("\r\n", "\n")
         except (OSError, NotRegular):
             continue
         if title := first.search(text):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from urllib.parse import quote, unquote
 
-from pknd.formats.capture.exports.unfolding import file_name
+from pknd.formats.capture.exports.conversion import file_name
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.pages.tidying import become, tidied
 

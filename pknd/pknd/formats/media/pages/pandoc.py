@@ -9,8 +9,8 @@ from subprocess import DEVNULL, PIPE, TimeoutExpired
 
 from pkn_system import system
 from pknd.base.programs import find_program
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.parsed_content import CaptureError
 
 _SECONDS = 20
 _MEMORY = "-M512m"

@@ -96,5 +96,5 @@ def open_place(address: str, login: Login | None, env: Environment, config: Call
     from pknd.network.mailbox.places.server import Server
     from pknd.network.mailbox.places.webdav import WebDav
 
-    url, server = URL(address), Server(address, config, env.chance)
+    url, server = URL(address), Server(address, config, env.random)
     return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDav(url, login, server)

@@ -16,13 +16,13 @@ from typing import TypeVar
 from pkn_system import system
 from pknd.base.disk import Replacement
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MOST_NAMES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MAX_LISTED_FILES, ROOT, Failure, PlaceError
 
 T = TypeVar("T")
 
 PATIENCE_SECONDS = 120
 """A sync client may download a file only when it is read, and a lost network drive may never answer."""
-_MOST_THREADS = 16
+_MAX_THREADS = 16
 _PART_BEGIN, _PART_END = ".~pkn-", ".tmp"
 """Sync clients skip such names."""
 _ABANDONED_MS = 24 * 3600 * 1000
@@ -35,7 +35,7 @@ class Folder:
         self._root = system.long_path(path) / ROOT
         self._now = now
         self._random_bytes = random_bytes
-        self._threads = asyncio.Semaphore(_MOST_THREADS)
+        self._threads = asyncio.Semaphore(_MAX_THREADS)
 
     async def create(self) -> None:
         await self._run(lambda: _make_folder(self._root))
@@ -75,7 +75,7 @@ class Folder:
                         sizes[entry.name] = facts.st_size
                     elif facts.st_mtime * 1000 < self._now() - _ABANDONED_MS:
                         system.delete(Path(entry))
-                if len(sizes) > MOST_NAMES:
+                if len(sizes) > MAX_LISTED_FILES:
                     raise place.overfull(self._address)
         return sizes
 

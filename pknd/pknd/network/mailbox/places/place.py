@@ -12,7 +12,7 @@ ROOT = "pkn-mailbox"
 """The subfolder of the user's place that has all files."""
 MARKER, MARKER_TEXT = ".pknignore", b"*\n"
 """Keeps older releases from publishing a mailbox that lies in a followed folder."""
-MOST_NAMES = 200_000
+MAX_LISTED_FILES = 200_000
 """Most files of one listing, which stays in memory."""
 
 

@@ -17,8 +17,8 @@ from urllib.parse import quote, unquote_plus
 from yarl import URL
 
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MOST_NAMES, ROOT, Failure, PlaceError
-from pknd.network.mailbox.places.server import LISTING_BYTES, MOST_PAGES, Reply, Server, parse_size
+from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MAX_LISTED_FILES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.server import LISTING_BYTES, MAX_PAGES, Reply, Server, parse_size
 from pknd.storage.keys.logins import Login
 
 _REGION = re.compile(r"[a-z0-9-]{1,40}")
@@ -28,7 +28,7 @@ _FULL = re.compile(r"Quota|StorageFull")
 """Amazon has no such error, so each other server has its own code."""
 _WRONG_LOGIN = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
 _WANTS_HOST = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
-_MOST_SKEW_MS = 5 * 60_000
+_MAX_SKEW_MS = 5 * 60_000
 """Servers refuse a request that is dated 15 minutes off."""
 _TRIES = 4
 """One answer may correct the region, another the time, and a third the host."""
@@ -62,11 +62,11 @@ class S3:
     async def list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
         query = {"list-type": "2", "prefix": self._prefix, "delimiter": "/", "encoding-type": "url"}
-        for _ in range(MOST_PAGES):
+        for _ in range(MAX_PAGES):
             reply = await self._request("GET", "", query=query, most=LISTING_BYTES)
             self._server.check(reply, is_listing=True)
             token = await asyncio.to_thread(self._parse_page, reply, sizes)
-            if len(sizes) > MOST_NAMES:
+            if len(sizes) > MAX_LISTED_FILES:
                 break
             if token is None:
                 # A bucket has no folders, so the mailbox exists while it has a file.
@@ -153,7 +153,7 @@ class S3:
             skew = int(parsedate_to_datetime(reply.headers.get("Date", "")).timestamp() * 1000) - self._now()
         except (ValueError, OverflowError, OSError):
             return False
-        if abs(skew - self._skew_ms) < _MOST_SKEW_MS:
+        if abs(skew - self._skew_ms) < _MAX_SKEW_MS:
             return False
         self._skew_ms = skew
         return True

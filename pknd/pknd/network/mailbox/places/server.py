@@ -23,17 +23,17 @@ from pknd.network.mailbox.places.place import Failure, PlaceError
 from pknd.storage.config.settings import Config
 
 LISTING_BYTES = 64 * 1024 * 1024
-MOST_PAGES = 2000
+MAX_PAGES = 2000
 """Most pages of one listing. Servers put 100 to 1,000 names on each."""
 _ERROR_BYTES = 64 * 1024
 _TRIES = 4
 _PASSING = frozenset({408, 423, 429, 500, 502, 503, 504})
-_MOST_WAIT_SECONDS = 30
+_MAX_WAIT_SECONDS = 30
 """If a server asks for a longer pause, calls fail until it is over."""
-_MOST_PAUSE_SECONDS = 3600
+_MAX_BACKOFF_SECONDS = 3600
 _CONNECT_SECONDS = 15
 _SILENT_SECONDS = 60
-_LEAST_BYTES_A_SECOND = 20_000
+_MIN_BYTES_PER_SECOND = 20_000
 _UNREACHED = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.ClientHttpProxyError)
 
 
@@ -52,14 +52,14 @@ class Reply:
 
 
 class Server:
-    """`address` names the storage in messages. `chance` returns a number below 1."""
+    """`address` names the storage in messages. `random` returns a number below 1."""
 
-    def __init__(self, address: str, config: Callable[[], Config], chance: Callable[[], float]) -> None:
+    def __init__(self, address: str, config: Callable[[], Config], random: Callable[[], float]) -> None:
         self.address = address
         self._config = config
         self._last_way: dict[object, URL | None] = {}
         """The proxy of the last answer, or None. It saves each request a lookup, or a dead proxy's delay."""
-        self._chance = chance
+        self._random = random
         self._session: aiohttp.ClientSession | None = None
         self._paused_until = 0.0
 
@@ -81,7 +81,7 @@ class Server:
         loop = asyncio.get_running_loop()
         for tried in range(_TRIES):
             wait = self._paused_until - loop.time()
-            if wait > _MOST_WAIT_SECONDS:
+            if wait > _MAX_WAIT_SECONDS:
                 raise PlaceError(Failure.UNREACHABLE, f'"{self.address}" has asked for a pause')
             await asyncio.sleep(max(wait, 0))
             try:
@@ -96,7 +96,7 @@ class Server:
                 if reply.status not in _PASSING:
                     return reply
                 failure = refused(url.host or "", reply.status, reply.headers)
-            pause = min(failure.retry_after or 2**tried * (1 + self._chance()) / 2, _MOST_PAUSE_SECONDS)
+            pause = min(failure.retry_after or 2**tried * (1 + self._random()) / 2, _MAX_BACKOFF_SECONDS)
             self._paused_until = max(self._paused_until, loop.time() + pause)
         raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint)
 
@@ -111,7 +111,7 @@ class Server:
     ) -> Reply:
         tls = await asyncio.to_thread(verifying_context)
         self._session = session = self._session or aiohttp.ClientSession(auto_decompress=False)
-        seconds = 2 * _SILENT_SECONDS + (len(data) + most) / _LEAST_BYTES_A_SECOND
+        seconds = 2 * _SILENT_SECONDS + (len(data) + most) / _MIN_BYTES_PER_SECOND
 
         async def send(proxy: URL | None) -> Reply:
             async with session.request(

@@ -13,8 +13,8 @@ from yarl import URL
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import redirect_target
 from pknd.network.mailbox.places import place
-from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MOST_NAMES, ROOT, Failure, PlaceError
-from pknd.network.mailbox.places.server import LISTING_BYTES, MOST_PAGES, Reply, Server, parse_size
+from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MAX_LISTED_FILES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.server import LISTING_BYTES, MAX_PAGES, Reply, Server, parse_size
 from pknd.storage.keys.logins import Login
 
 _QUESTION = (
@@ -38,11 +38,11 @@ class WebDav:
     async def list(self) -> dict[str, int]:
         sizes: dict[str, int] = {}
         url = self._root / ""
-        for _ in range(MOST_PAGES):
+        for _ in range(MAX_PAGES):
             reply = await self._request("PROPFIND", url, _QUESTION, LISTING_BYTES)
             self._server.check(reply, is_listing=True)
             sizes |= await asyncio.to_thread(self._parse_sizes, reply)
-            if len(sizes) > MOST_NAMES:
+            if len(sizes) > MAX_LISTED_FILES:
                 break
             if reply.next_page is None:
                 return sizes

@@ -13,7 +13,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.sync.agreement import MOST_REFUSED
+from pkn_protocol.sync.agreement import MAX_REFUSED_RECORDS
 from pknd.social.circles.legacy.abilities import Ability, known_agents, lacking
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import decoded
@@ -45,7 +45,7 @@ def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int |
     Return None if the circle has no such members.
     """
     refused = refused_counts(db, view, older_members(db, view, circle))
-    return max(0, MOST_REFUSED - max(refused.values())) if refused else None
+    return max(0, MAX_REFUSED_RECORDS - max(refused.values())) if refused else None
 
 
 def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
@@ -59,7 +59,7 @@ def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         return []
     text = (
         f"the older pkn of {view.listed(people)} keeps up to {max(counts.values()):,} records"
-        f" that admins erased, and cannot stay connected above {MOST_REFUSED:,}"
+        f" that admins erased, and cannot stay connected above {MAX_REFUSED_RECORDS:,}"
     )
     return [Alert("older-members", text, "ask them to update pkn")]
 

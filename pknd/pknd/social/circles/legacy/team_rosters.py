@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import MOST_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
+from pkn_protocol.records.rosters import MAX_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
 from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.rosters import farewell_roster, next_number
@@ -18,7 +18,7 @@ from pknd.storage.store.social.circles import epoch_of, rostered_circles, roster
 
 def has_rosters(circle: AnyCircle) -> bool:
     """Tell whether the circle's founder still writes the member lists that pkn 0.1 and 0.2 need."""
-    return not circle.root and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
+    return not circle.root and circle.owner in circle.people and len(circle.members) <= MAX_MEMBERS
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import NamedTuple, TypeAlias
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.copies import KIND, read_copies
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
@@ -57,7 +57,7 @@ def stated_copies(db: sqlite3.Connection, *, now: int, of: Cid | None = None) ->
     rows = db.execute(
         "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"  # noqa: S608
         f" AND (expires IS NULL OR expires > ?) AND (?4 IS NULL OR ?4 IN {NAMED_IDS}) ORDER BY time, id",
-        (KIND, now + MOST_AHEAD_MS, now, of),
+        (KIND, now + MAX_AHEAD_MS, now, of),
     )
     found: dict[Cid, Copies] = defaultdict(dict)
     for record in (decoded(block) for (block,) in rows):

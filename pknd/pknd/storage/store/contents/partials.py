@@ -15,7 +15,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid, cid_digest, cid_text
 from pkn_system import system
 
-_MOST_FILES = 64
+_MAX_FILES = 64
 """Each is at most a block of 1 MiB; the oldest go first."""
 _WORTH_BYTES = 64 * 1024
 """Smaller parts are cheaper to fetch again."""
@@ -45,7 +45,7 @@ class Partials:
     def trim(self) -> None:
         """Delete the oldest idle files beyond the limit."""
         with contextlib.suppress(OSError):
-            for path in self._idle()[:-_MOST_FILES]:
+            for path in self._idle()[:-_MAX_FILES]:
                 system.delete(path)
 
     def remove_all(self) -> None:

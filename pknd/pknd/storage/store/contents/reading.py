@@ -19,7 +19,7 @@ from pkn_protocol.search.believed import is_text
 from pknd.storage.store.contents.blocks import block_size, get_block, unchecked_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 
 SHOWN_TEXT_BYTES = 2 * 1024 * 1024
 """Text beyond this is cut in `show`; `get` gives all of it."""
@@ -89,7 +89,7 @@ def read_whole(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> b
     )
 
 
-def read_text(db: sqlite3.Connection, files: BlockFiles, held: Held, *, most: int) -> str | None:
+def read_text(db: sqlite3.Connection, files: BlockFiles, held: StoredRecord, *, most: int) -> str | None:
     """The beginning of an item's text, at most `most` bytes; None where there is none or it is not here."""
     item = held.record.body
     if not isinstance(item, Item) or item.payload is None or not is_text(item.payload):

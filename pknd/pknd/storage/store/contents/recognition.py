@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import SCAN, SPEECH, kind_of
 from pknd.formats.capture.files.media_types import PLAIN_BYTES, RECORDINGS
 from pknd.storage.store.index.file_uses import track_use
-from pknd.storage.store.records.lookup import COLUMNS, Held, get_row, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_row, held_of_row
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.settings import RECOGNISED_WITH
 
@@ -43,7 +43,7 @@ class Scope(NamedTuple):
         return {**self._asdict(), "teams": json.dumps([*self.teams])}
 
 
-class Job(NamedTuple):
+class RecognitionJob(NamedTuple):
     """A file's row. Its migration explains the columns."""
 
     is_done: bool = False
@@ -53,15 +53,15 @@ class Job(NamedTuple):
     agreed: bytes | None = None
 
 
-_JOB = ", ".join(Job._fields)
+_JOB = ", ".join(RecognitionJob._fields)
 
 
-def job_of(db: sqlite3.Connection, held: Held) -> Job:
+def job_of(db: sqlite3.Connection, held: StoredRecord) -> RecognitionJob:
     query = f"SELECT {_JOB} FROM recognition WHERE record = ?"  # noqa: S608
-    return Job(*db.execute(query, (held.rowid,)).fetchone() or ())
+    return RecognitionJob(*db.execute(query, (held.rowid,)).fetchone() or ())
 
 
-def new_files(db: sqlite3.Connection, scope: Scope) -> list[Held]:
+def new_files(db: sqlite3.Connection, scope: Scope) -> list[StoredRecord]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = 'file'"  # noqa: S608
         f" AND rowid NOT IN (SELECT record FROM recognition) AND {_IN_SCOPE} LIMIT {_AT_ONCE}",
@@ -70,7 +70,7 @@ def new_files(db: sqlite3.Connection, scope: Scope) -> list[Held]:
     return list(map(held_of_row, rows))
 
 
-def enqueue(db: sqlite3.Connection, files: Collection[Held]) -> None:
+def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
     # A new title is no reason to read a file again.
     db.executemany(
         f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB})"  # noqa: S608
@@ -107,7 +107,7 @@ def next_file(
     kinds: Collection[str],
     absent: Collection[int],
     paused: Collection[int],
-) -> Held | None:
+) -> StoredRecord | None:
     """Choose a waiting file: those that are here first, then new ones, then scans, then the newest.
 
     The `absent` rows are passed over until their content has come, and the `paused` ones in any case.
@@ -128,12 +128,12 @@ def next_file(
     return None if row is None else get_row(db, row[0])
 
 
-def is_in_scope(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
+def is_in_scope(db: sqlite3.Connection, held: StoredRecord, scope: Scope) -> bool:
     query = f"SELECT 1 FROM record WHERE id = :id AND {_IN_SCOPE}"  # noqa: S608
     return db.execute(query, {**scope.values, "id": held.record.id}).fetchone() is not None
 
 
-def note_outcome(db: sqlite3.Connection, held: Held, job: Job, *, offer: bool) -> None:
+def note_outcome(db: sqlite3.Connection, held: StoredRecord, job: RecognitionJob, *, offer: bool) -> None:
     """End a job, unless the user has asked for it again meanwhile."""
     db.execute(
         "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?,"
@@ -166,7 +166,7 @@ def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> Non
     )
 
 
-def is_queued(db: sqlite3.Connection, held: Held, scope: Scope) -> bool:
+def is_queued(db: sqlite3.Connection, held: StoredRecord, scope: Scope) -> bool:
     query = f"SELECT 1 {_QUEUE} AND recognition.record = :row"
     return db.execute(query, {**scope.values, "row": held.rowid}).fetchone() is not None
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pkn_system import system
-from pknd.storage.store.engine.soundness import problem_of
+from pknd.storage.store.engine.corruption import problem_of
 from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
 from pknd.storage.store.pause import COPY, Rollback, note_rollback

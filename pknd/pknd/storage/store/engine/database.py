@@ -16,10 +16,10 @@ from pknd.base import (
     machine,  # noqa: TID251 - for programs that have no environment
 )
 from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.corruption import problem_of
 from pknd.storage.store.engine.migration import MIGRATIONS, count_applied, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
-from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.engine.wal import damage_in_log
 from pknd.storage.store.errors import OtherDatabase, SqliteTooOld, StoreDamaged, StoreTooNew, translated
 from pknd.storage.store.settings import OWNER

@@ -18,17 +18,17 @@ from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.maintenance import Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
-from pknd.storage.store.engine.soundness import Soundness
 from pknd.storage.store.engine.traces import BACKUPS, PAGES, STRAYS, UNDER_WAY, WAITING
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.index.index import tidy_now
 
 IN_FILE = 1
 """The `place` of a block that is stored as a file (SPEC, On disk)."""
-_REST_FACTOR, _MOST_REST_SECONDS = 100, 3600.0
+_REST_FACTOR, _MAX_COOLDOWN_SECONDS = 100, 3600.0
 """Passes for other people's deletions begin so many of their durations apart, but within an hour."""
 IDLE_SECONDS = 0.5
 """Idle time before erasing, so that a series of retractions shares one pass."""
@@ -36,7 +36,7 @@ _PAUSE_SECONDS = 0.02
 """Pause between steps, for writes."""
 _READ_SECONDS = 0.25
 """Retry delay while a reader's snapshot pins the log."""
-_MOST_TRIES = 8
+_MAX_TRIES = 8
 _FREE_PAGES = 1024
 """Pages returned to the system per step."""
 
@@ -73,7 +73,7 @@ class Eraser:
         path: Path,
         files: BlockFiles,
         pages: PageFile,
-        soundness: Soundness,
+        corruption: CorruptionState,
         maintenance: Maintenance,
         monotonic: Callable[[], float],
     ) -> None:
@@ -85,7 +85,7 @@ class Eraser:
         self._path = path
         self._files = files
         self._pages = pages
-        self._soundness = soundness
+        self._corruption = corruption
         self._maintenance = maintenance
         self._backup: Future[Path] | None = None
         self._next: int | None = None
@@ -103,7 +103,7 @@ class Eraser:
     @property
     def due_in(self) -> float | None:
         """The seconds until a step can run, or None if the work is finished or postponed."""
-        if self._put_off or self._soundness.damage is not None or not (noted := self._noted()):
+        if self._put_off or self._corruption.damage is not None or not (noted := self._noted()):
             return None
         return max(0, self._rest_until - self._monotonic()) if noted == {WAITING} else 0
 
@@ -126,9 +126,9 @@ class Eraser:
         try:
             return self._step(self._noted())
         except PageDamaged as error:
-            self._soundness.found(StoreDamaged(self._path, str(error)))
+            self._corruption.found(StoreDamaged(self._path, str(error)))
         except (sqlite3.Error, OSError, DomainError) as error:
-            told = self._soundness.translated(error)
+            told = self._corruption.translated(error)
             log.event("store.erasure_failed", LogLevel.WARNING, error=str(told))
         self._put_off, self._next = True, None
         return None
@@ -146,7 +146,7 @@ class Eraser:
     def _step(self, noted: set[bytes]) -> float | None:
         if WAITING in noted and PAGES not in noted and (now := self._monotonic()) >= self._rest_until:
             self._change(done=[WAITING], then=[PAGES, STRAYS])
-            self._turn_began, self._rest_until = now, now + _MOST_REST_SECONDS
+            self._turn_began, self._rest_until = now, now + _MAX_COOLDOWN_SECONDS
             return 0
         if {WAITING, PAGES} <= noted:
             self._change(done=[WAITING], then=[STRAYS])
@@ -230,7 +230,7 @@ class Eraser:
     def _wait_for_reader(self) -> float | None:
         # Waiting for a backup does not count, since it ends.
         self._tries += not self._maintenance.is_backing_up
-        if self._tries < _MOST_TRIES:
+        if self._tries < _MAX_TRIES:
             return _READ_SECONDS
         log.event("store.erasure_delayed", LogLevel.WARNING, reason="the database is being read")
         self._put_off = True
@@ -245,7 +245,7 @@ class Eraser:
         finally:
             self._connection.execute(f"PRAGMA busy_timeout = {timeout}")
         # The log may be filled again within this turn, and then have another inode.
-        self._soundness.note_written()
+        self._corruption.note_written()
         return not busy and frames == folded
 
     def _pragma(self, name: str) -> int:

@@ -14,16 +14,16 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.corruption import CorruptionState, problem_of
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
 from pknd.storage.store.engine.readers import open_checked_reader
-from pknd.storage.store.engine.soundness import Soundness, problem_of
 from pknd.storage.store.errors import StoreDamaged
 
 _CLOSE_SECONDS = 1.0
 _DUTY = 9
 """Ratio of pause to work, which leaves nine tenths of the disk's time to others."""
-_LEAST_PAUSE_SECONDS = 0.1
+_MIN_PAUSE_SECONDS = 0.1
 _FIRST_SECONDS = 1.0
 """There are no pauses in the first second, which is enough for most homes."""
 
@@ -35,11 +35,13 @@ class Closing(Exception):
 class Maintenance:
     """Backups, one at a time, and one search for damage after the start."""
 
-    def __init__(self, path: Path, pages: PageFile, soundness: Soundness, now: Callable[[], int]) -> None:
+    def __init__(
+        self, path: Path, pages: PageFile, corruption: CorruptionState, now: Callable[[], int]
+    ) -> None:
         self._now = now
         self._path = path
         self._pages = pages
-        self._soundness = soundness
+        self._corruption = corruption
         self._one = threading.Lock()
         self._closing = threading.Event()
         self._threads: list[threading.Thread] = []
@@ -56,7 +58,7 @@ class Maintenance:
                 with self._one:
                     made = self._make(replace_all)
             except BaseException as error:
-                future.set_exception(self._soundness.translated(error))
+                future.set_exception(self._corruption.translated(error))
             else:
                 future.set_result(made)
 
@@ -101,8 +103,8 @@ class Maintenance:
 
     def _make(self, replace_all: bool) -> Path:
         self._go_on()
-        self._soundness.check()
-        with contextlib.closing(open_checked_reader(self._path, self._soundness)) as connection:
+        self._corruption.check()
+        with contextlib.closing(open_checked_reader(self._path, self._corruption)) as connection:
             return make_backup(
                 connection,
                 self._path.parent,
@@ -114,12 +116,12 @@ class Maintenance:
     def _look(self, first: Future[None]) -> None:
         at, start = 0, time.perf_counter()
         try:
-            while at < self._pages.size and self._soundness.damage is None:
+            while at < self._pages.size and self._corruption.damage is None:
                 began = time.perf_counter()
                 at = self._piece(at)
                 pause = 0.0
                 if began > start + _FIRST_SECONDS:
-                    pause = max((time.perf_counter() - began) * _DUTY, _LEAST_PAUSE_SECONDS)
+                    pause = max((time.perf_counter() - began) * _DUTY, _MIN_PAUSE_SECONDS)
                     if not first.done():
                         first.set_result(None)
                 if self._closing.wait(pause):
@@ -138,8 +140,8 @@ class Maintenance:
         except PageDamaged:
             # The page may have been read while it was written, so SQLite decides.
             self._go_on()
-            with contextlib.closing(open_checked_reader(self._path, self._soundness)) as connection:
+            with contextlib.closing(open_checked_reader(self._path, self._corruption)) as connection:
                 problem = problem_of(connection)
             if problem is not None:
-                self._soundness.found(StoreDamaged(self._path, problem))
+                self._corruption.found(StoreDamaged(self._path, problem))
             return self._pages.after(begin)

@@ -10,12 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from pknd.storage.store.engine.soundness import Soundness
+from pknd.storage.store.engine.corruption import CorruptionState
 
 T = TypeVar("T")
 
 READER_THREADS = 2
-MOST_WAITING_READS = 256
+MAX_WAITING_READS = 256
 """Most queued reads. Further callers wait."""
 BUSY_TIMEOUT_MS = 10_000
 _READER_CACHE_KIB = 4 * 1024
@@ -35,20 +35,20 @@ def open_reader(path: Path) -> sqlite3.Connection:
     return connection
 
 
-def open_checked_reader(path: Path, soundness: Soundness) -> sqlite3.Connection:
+def open_checked_reader(path: Path, corruption: CorruptionState) -> sqlite3.Connection:
     """Open a reader beside this process's writer. Raises StoreReplaced."""
-    soundness.check_before_opening()
+    corruption.check_before_opening()
     return open_reader(path)
 
 
 class ReaderPool:
     """A thread pool that opens its connections lazily."""
 
-    def __init__(self, path: Path, soundness: Soundness) -> None:
+    def __init__(self, path: Path, corruption: CorruptionState) -> None:
         self._path = path
-        self._soundness = soundness
+        self._corruption = corruption
         self._executor = ThreadPoolExecutor(READER_THREADS, "pkn-read")
-        self._room = asyncio.Semaphore(MOST_WAITING_READS)
+        self._room = asyncio.Semaphore(MAX_WAITING_READS)
         self._local = threading.local()
         self._connections: list[sqlite3.Connection] = []
         self._gate = threading.Condition()
@@ -93,7 +93,7 @@ class ReaderPool:
         except (sqlite3.Error, OSError) as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_READONLY:
                 raise  # the work tried to write, which is a bug and not damage
-            raise self._soundness.translated(error) from error
+            raise self._corruption.translated(error) from error
         finally:
             with self._gate:
                 self._active -= 1
@@ -102,7 +102,7 @@ class ReaderPool:
     def _snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
         connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
         if connection is None:
-            connection = open_checked_reader(self._path, self._soundness)
+            connection = open_checked_reader(self._path, self._corruption)
             self._local.connection = connection
             self._connections.append(connection)
         is_nested = connection.in_transaction

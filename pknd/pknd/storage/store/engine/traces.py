@@ -6,8 +6,8 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+from pknd.storage.store.engine.corruption import problem_of
 from pknd.storage.store.engine.page_file import PageFile
-from pknd.storage.store.engine.soundness import problem_of
 
 PAGES = b""
 """Pseudo-CID for deleted data in unused page space."""

@@ -11,20 +11,20 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from pknd.storage.store.engine.soundness import Soundness
+from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.errors import StoreDamaged
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
-MOST_WAITING_WRITES = 512
+MAX_WAITING_WRITES = 512
 """Most queued writes. Further callers wait."""
-MOST_SHARING = 256
+MAX_WRITES_PER_COMMIT = 256
 """Writes in one transaction: enough to make the fsync cheap, few enough to answer soon."""
 
 
 @dataclass(slots=True, eq=False)
-class Job:
+class WriteJob:
     """A queued write. An `alone` job runs between transactions. See `Store.write` for the others."""
 
     work: Work[Any]
@@ -60,7 +60,7 @@ class GroupWriter:
     def __init__(
         self,
         connection: sqlite3.Connection,
-        soundness: Soundness,
+        corruption: CorruptionState,
         *,
         before_commit: Callable[[], None],
         undone: Callable[[], None],
@@ -69,14 +69,14 @@ class GroupWriter:
         when_idle: Callable[[], float | None],
     ) -> None:
         self._connection = connection
-        self._soundness = soundness
+        self._corruption = corruption
         self._before_commit = before_commit
         self._undone = undone
         self._after_commit = after_commit
         self._announce = announce
         self._when_idle = when_idle
-        self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
-        self._room = asyncio.Semaphore(MOST_WAITING_WRITES)
+        self._jobs: queue.SimpleQueue[WriteJob | None] = queue.SimpleQueue()
+        self._room = asyncio.Semaphore(MAX_WAITING_WRITES)
         self._closed = False
         self._idle_after: float | None = 0
         self._thread = threading.Thread(target=self._loop, name="pkn-write", daemon=True)
@@ -90,7 +90,7 @@ class GroupWriter:
         if self._closed:
             self._room.release()
             raise RuntimeError("the store is closed")
-        job = Job(work, asyncio.get_running_loop().create_future(), alone, large, quiet)
+        job = WriteJob(work, asyncio.get_running_loop().create_future(), alone, large, quiet)
         # Free the slot when the work ends, even if its caller was cancelled earlier.
         job.future.add_done_callback(self._finished)
         self._jobs.put(job)
@@ -110,10 +110,10 @@ class GroupWriter:
             future.exception()  # mark it as retrieved, since the caller may be gone
 
     def _loop(self) -> None:
-        following: Job | None = None
+        following: WriteJob | None = None
         ended = False
         while not ended or following is not None:
-            jobs: list[Job] = []
+            jobs: list[WriteJob] = []
             if following is not None:
                 jobs, following = [following], None
             else:
@@ -124,14 +124,14 @@ class GroupWriter:
                     # The next write reports the error.
                     with (
                         contextlib.suppress(StoreDamaged, OSError),
-                        self._soundness.writing(self._connection),
+                        self._corruption.writing(self._connection),
                     ):
                         self._idle_after = self._when_idle()
                     continue
                 if first is None:
                     return
                 jobs = [first]
-            while jobs[0].shares and len(jobs) < MOST_SHARING:
+            while jobs[0].shares and len(jobs) < MAX_WRITES_PER_COMMIT:
                 try:
                     job = self._jobs.get_nowait()
                 except queue.Empty:
@@ -147,9 +147,9 @@ class GroupWriter:
             # A job may hold a whole batch, and the next one may come in hours.
             first = job = None
 
-    def _do(self, jobs: list[Job]) -> None:
+    def _do(self, jobs: list[WriteJob]) -> None:
         try:
-            with self._soundness.writing(self._connection):
+            with self._corruption.writing(self._connection):
                 if jobs[0].alone:
                     self._run_alone(jobs[0])
                 else:
@@ -160,7 +160,7 @@ class GroupWriter:
                 job.error = job.error or error
         self._settle(jobs)
 
-    def _settle(self, jobs: list[Job]) -> None:
+    def _settle(self, jobs: list[WriteJob]) -> None:
         def settle() -> None:
             self._announce()
             for job in jobs:
@@ -171,14 +171,14 @@ class GroupWriter:
             with contextlib.suppress(RuntimeError):  # a closed loop has no waiters
                 loop.call_soon_threadsafe(settle)
 
-    def _run_alone(self, job: Job) -> None:
+    def _run_alone(self, job: WriteJob) -> None:
         try:
             job.result = job.work(self._connection)
         except Exception as error:
-            job.error = self._soundness.translated(error)
+            job.error = self._corruption.translated(error)
         self._idle_after = self._after_commit(False)
 
-    def _commit_together(self, jobs: list[Job]) -> None:
+    def _commit_together(self, jobs: list[WriteJob]) -> None:
         connection = self._connection
         try:
             connection.execute("BEGIN IMMEDIATE")
@@ -189,11 +189,11 @@ class GroupWriter:
                 for job in jobs:
                     self._run(job)
             self._before_commit()
-            self._soundness.check()
+            self._corruption.check()
             connection.execute("COMMIT")
         except Exception as error:
             self._undone()
-            failure = self._soundness.translated(error)
+            failure = self._corruption.translated(error)
             for job in jobs:
                 job.error = failure
             return
@@ -203,7 +203,7 @@ class GroupWriter:
                     connection.execute("ROLLBACK")
         self._idle_after = self._after_commit(not all(job.quiet for job in jobs))
 
-    def _run(self, job: Job) -> None:
+    def _run(self, job: WriteJob) -> None:
         """Run one job of a group in a savepoint.
 
         Raises StoreDamaged, or sqlite3.Error if SQLite aborted the transaction, as on a full disk. Both fail
@@ -216,7 +216,7 @@ class GroupWriter:
         except Exception as error:
             if not connection.in_transaction:
                 raise
-            job.error = self._soundness.translated(error)
-            self._soundness.check()
+            job.error = self._corruption.translated(error)
+            self._corruption.check()
             connection.execute("ROLLBACK TO job")
         connection.execute("RELEASE job")

@@ -39,7 +39,7 @@ class Group(NamedTuple):
     lang: str
 
 
-class _Snapshot(NamedTuple):
+class _CatalogueSnapshot(NamedTuple):
     """The groups, numbered from 1, and each document's group and length after the change `seq`."""
 
     seq: int
@@ -53,7 +53,7 @@ class Catalogue:
     """Thread-safe list of all documents. After its first use it reads only those that have changed."""
 
     def __init__(self) -> None:
-        self._snapshots = deque[_Snapshot](maxlen=_KEPT)
+        self._snapshots = deque[_CatalogueSnapshot](maxlen=_KEPT)
         self._lock = threading.Lock()
 
     def subset(self, db: sqlite3.Connection, is_readable: Callable[[Group], bool]) -> Subset:
@@ -69,7 +69,7 @@ class Catalogue:
             mask, int((lengths * mask).sum()), {group.lang for group in readable.values()}, stand_ins
         )
 
-    def _current(self, db: sqlite3.Connection) -> _Snapshot:
+    def _current(self, db: sqlite3.Connection) -> _CatalogueSnapshot:
         first, last = db.execute(
             "SELECT coalesce((SELECT min(seq) FROM document_change), 1), coalesce(max(seq), 0)"
             " FROM document_change"
@@ -82,7 +82,7 @@ class Catalogue:
         return found
 
 
-def _read(db: sqlite3.Connection, seq: int, earlier: _Snapshot | None) -> _Snapshot:
+def _read(db: sqlite3.Connection, seq: int, earlier: _CatalogueSnapshot | None) -> _CatalogueSnapshot:
     [size] = db.execute("SELECT coalesce(max(doc), 0) + 2 FROM document").fetchone()
     groups, numbers, lengths = dict[Group, int](), np.zeros(size, np.uint32), np.zeros(size, np.uint32)
     docs, postings = earlier.stand_ins if earlier else StandIns()
@@ -106,4 +106,4 @@ def _read(db: sqlite3.Connection, seq: int, earlier: _Snapshot | None) -> _Snaps
             new.append(IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names))
     if new:
         docs, postings = docs.union(terms.doc for terms in new), joined([postings, postings_of(new)])
-    return _Snapshot(seq, groups, numbers, lengths, StandIns(docs, postings))
+    return _CatalogueSnapshot(seq, groups, numbers, lengths, StandIns(docs, postings))

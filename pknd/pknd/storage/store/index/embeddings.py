@@ -23,7 +23,7 @@ _WAITING = (
 
 
 @value_class
-class Waiting:
+class QueuedDocument:
     """A document in the queue. `is_whole`: the index has read its text."""
 
     doc: int
@@ -62,16 +62,18 @@ def has_waiting(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM unembedded_document LIMIT 1").fetchone() is not None
 
 
-def waiting(db: sqlite3.Connection, limit: int) -> list[Waiting]:
+def waiting(db: sqlite3.Connection, limit: int) -> list[QueuedDocument]:
     """Return the head of the queue: summaries before passages, and the newest first."""
-    return [Waiting(*row) for row in db.execute(f"{_WAITING} ORDER BY stage, doc DESC LIMIT ?", (limit,))]
+    return [
+        QueuedDocument(*row) for row in db.execute(f"{_WAITING} ORDER BY stage, doc DESC LIMIT ?", (limit,))
+    ]
 
 
-def put(db: sqlite3.Connection, made: Iterable[tuple[Waiting, bytes, bytes]]) -> None:
+def put(db: sqlite3.Connection, made: Iterable[tuple[QueuedDocument, bytes, bytes]]) -> None:
     """Store vectors and sentences, except for documents that have changed meanwhile."""
     for one, vectors, sentences in made:
         row = db.execute(f"{_WAITING} WHERE doc = ?", (one.doc,)).fetchone()
-        if row is None or Waiting(*row) != one:
+        if row is None or QueuedDocument(*row) != one:
             continue
         db.execute("INSERT OR REPLACE INTO embedding VALUES (NULL, ?, ?, ?)", (one.doc, vectors, sentences))
         if one.stage == SUMMARY and one.is_whole:

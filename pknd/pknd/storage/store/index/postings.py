@@ -32,7 +32,7 @@ _PUBLIC = 4
 CLASS_MASK = 3
 _NAMED = 1 << 31
 _SAID = 1 << 30
-MOST_DOCUMENT = (_SAID >> _DOC_SHIFT) - 1
+MAX_DOCUMENT = (_SAID >> _DOC_SHIFT) - 1
 """Documents are rows of records; an entry has room for 134,217,727."""
 _NAME_BITS = 0x5A5A5A
 """An arbitrary mask that separates name postings from the long lists of the same words in texts."""
@@ -84,7 +84,7 @@ class Sketched:
 def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries) -> Postings:
     """Build postings for documents in the order of their sketches, skipping None.
 
-    Raises ValueError above MOST_DOCUMENT.
+    Raises ValueError above MAX_DOCUMENT.
     """
     lows = np.array([0 if one is None else _low(one.doc, public=one.public) for one in documents], np.uint32)
     codes = np.array([0 if one is None else length_code(one.length) for one in documents], np.uint8)
@@ -114,13 +114,13 @@ def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries)
 
 def _low(doc: int, *, public: bool) -> int:
     """Return the bits that a document's entries share."""
-    if not 0 <= doc <= MOST_DOCUMENT:
+    if not 0 <= doc <= MAX_DOCUMENT:
         raise ValueError(f"document {doc} is beyond what postings can name")
     return doc << _DOC_SHIFT | (_PUBLIC if public else 0)
 
 
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
-    """Build the documents' postings. Raises ValueError above MOST_DOCUMENT."""
+    """Build the documents' postings. Raises ValueError above MAX_DOCUMENT."""
     stems: list[int] = []
     kinds: list[int] = []
     # Two values per document, for text and names.
@@ -143,7 +143,7 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
-    """Build comment postings, which have no classes. Raises ValueError above MOST_DOCUMENT."""
+    """Build comment postings, which have no classes. Raises ValueError above MAX_DOCUMENT."""
     sizes = [len(one.classes) for one in comments]
     stems = np.array([said_of(stem) for one in comments for stem in one.classes], np.uint32)
     entries = np.array([_SAID | _low(one.doc, public=one.public) for one in comments], np.uint32)

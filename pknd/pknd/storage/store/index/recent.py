@@ -24,26 +24,26 @@ from pknd.storage.store.index.postings import (
 )
 from pknd.storage.store.index.runs import are_named, write_run
 
-MOST_ROWS = 8
+MAX_SMALL_ROWS = 8
 """This many small rows are merged, since a query searches each row for each stem."""
 _SMALL_POSTINGS = 16 * 1024
 """A larger row is not written again until it goes into a run."""
-MOST_POSTINGS = 128 * 1024
+MAX_POSTINGS = 128 * 1024
 """Most recent postings. These are about 2,000 documents, searched in under a millisecond."""
 
 
 def put(db: sqlite3.Connection, postings: Postings) -> None:
     """Keep sorted postings."""
-    if len(postings) >= MOST_POSTINGS:
+    if len(postings) >= MAX_POSTINGS:
         write_run(db, postings, level=0)
         return
     _insert(db, postings)
     held, small = db.execute(
         "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_POSTINGS,)
     ).fetchone()
-    if held >= MOST_POSTINGS:
+    if held >= MAX_POSTINGS:
         write_run(db, _take(db, below=held + 1), level=0)
-    elif small >= MOST_ROWS:
+    elif small >= MAX_SMALL_ROWS:
         _insert(db, _take(db, below=_SMALL_POSTINGS))
 
 

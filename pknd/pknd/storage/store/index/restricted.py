@@ -103,7 +103,7 @@ class RestrictedIndex(IndexReader):
             return vocabulary.completions_in(self._words, beginning)
         # The shortest first, since the stored frequencies count all documents.
         words = sorted(sorted(vocabulary.words_beginning_with(self._db, beginning, most=None)), key=len)
-        return [*islice(self.present(words), vocabulary.MOST_WORDS)]
+        return [*islice(self.present(words), vocabulary.MAX_COMPLETIONS)]
 
     def present(self, words: Sequence[str]) -> Iterator[str]:
         return _present(self._db, self, words) if self._words is None else iter(words)
@@ -155,10 +155,10 @@ class ReducedIndex(IndexReader):
     def completions(self, beginning: str) -> list[str]:
         # The words of other documents match nothing here. They only must not take all places.
         words = super().completions(beginning)
-        if len(words) < vocabulary.MOST_WORDS:
+        if len(words) < vocabulary.MAX_COMPLETIONS:
             return words
         words = vocabulary.words_beginning_with(self._db, beginning, most=None)
-        return [*islice(self.present(words), vocabulary.MOST_WORDS)]
+        return [*islice(self.present(words), vocabulary.MAX_COMPLETIONS)]
 
     def present(self, words: Sequence[str]) -> Iterator[str]:
         return _present(self._db, self, words)
@@ -173,7 +173,7 @@ class ExtendedIndex(IndexReader):
 
     def completions(self, beginning: str) -> list[str]:
         words = super().completions(beginning)
-        if len(words) < vocabulary.MOST_WORDS:
+        if len(words) < vocabulary.MAX_COMPLETIONS:
             return words
         return [*dict.fromkeys((*self._core().completions(beginning), *words))]
 

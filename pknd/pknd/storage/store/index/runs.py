@@ -37,7 +37,7 @@ FAN_IN = 4
 """Runs of one level that merge into one of the next."""
 STEP_POSTINGS = 256 * 1024
 """Postings merged per transaction, in tens of milliseconds."""
-_MOST_STEM = 1 << 24
+_MAX_STEM = 1 << 24
 _WORD = struct.Struct("<I")
 
 
@@ -89,10 +89,10 @@ def places_of(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[Po
         "  WHERE run = posting_run.run AND first <= stem.value ORDER BY first DESC LIMIT 1)",
         (json.dumps(stems),),
     ):
-        sought = _WORD.pack(stem)
-        at = held.find(sought)
+        pattern = _WORD.pack(stem)
+        at = held.find(pattern)
         while at > 0 and at % _WORD.size:
-            at = held.find(sought, at + 1)
+            at = held.find(pattern, at + 1)
         if at >= 0:
             [start] = _WORD.unpack_from(ends, at - _WORD.size) if at else [0]
             [end], [public] = _WORD.unpack_from(ends, at), _WORD.unpack_from(publics, at)
@@ -208,7 +208,7 @@ def _merge_step(db: sqlite3.Connection, target: int, forgotten: Collection[int])
     if forgotten:
         merged = merged.where(~are_among(merged.docs, np.array(list(forgotten), np.uint32)))
     _write_chunks(db, target, merged)
-    if limit == _MOST_STEM:
+    if limit == _MAX_STEM:
         db.execute("DELETE FROM posting_run WHERE target = ?", (target,))
 
 
@@ -221,7 +221,7 @@ def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int
             return taken, chunk.first
         taken.append(chunk)
         size += chunk.count
-    return taken, _MOST_STEM
+    return taken, _MAX_STEM
 
 
 def _chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) -> Iterator[_Chunk]:
@@ -254,7 +254,7 @@ def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
 
 def _begins(stems: Words) -> NDArray[np.intp]:
     """Return the first index of each sorted stem."""
-    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MOST_STEM)))
+    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MAX_STEM)))
 
 
 def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: int, end: int) -> None:

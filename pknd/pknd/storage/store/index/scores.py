@@ -18,7 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
-from pkn_protocol.search.names import MOST_WORDS, WEIGHTS, naming_terms
+from pkn_protocol.search.names import MAX_QUERY_WORDS, WEIGHTS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
 from pkn_protocol.text.headings import HEADING_SHARE
@@ -216,7 +216,7 @@ class Matches:
         terms = self._query.terms
         telling = {terms[place].stems: terms[place].word for place in naming_terms(terms)}
         plan = [one for one in self._plan if one.stems in telling]
-        if not 0 < len(plan) <= MOST_WORDS:
+        if not 0 < len(plan) <= MAX_QUERY_WORDS:
             return
         self._index.look_up(name_of(stem) for one in plan for stem in one.stems)
         found = _whole_words([self._called(one.stems) for one in plan], [telling[one.stems] for one in plan])

@@ -16,10 +16,10 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.term_vector import TermVector, packed_stems
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.rows import insert_rows
 
-_MOST_SCANNED_BYTES, _MOST_FOUND = 32 * 1024 * 1024, 1000
+_MAX_SCANNED_BYTES, _MAX_SCAN_RESULTS = 32 * 1024 * 1024, 1000
 """Bounds of a search without postings: some 15 million words."""
 _WORDS = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
 
@@ -47,7 +47,9 @@ def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None
     insert_rows(db, "INSERT OR REPLACE INTO passage_index (doc, starts, words)", 3, passages)
 
 
-def passages_of(db: sqlite3.Connection, held: Held, *, with_words: bool = True) -> PassageIndex | None:
+def passages_of(
+    db: sqlite3.Connection, held: StoredRecord, *, with_words: bool = True
+) -> PassageIndex | None:
     """Read the passages of a record's text; None until the index has read that text."""
     row = db.execute(
         "SELECT starts, iif(?, words, x'') FROM passage_index JOIN record ON record.rowid = doc"
@@ -57,7 +59,7 @@ def passages_of(db: sqlite3.Connection, held: Held, *, with_words: bool = True) 
     return None if row is None else PassageIndex(*row)
 
 
-def vector_and_passages(db: sqlite3.Connection, held: Held) -> tuple[TermVector, PassageIndex] | None:
+def vector_and_passages(db: sqlite3.Connection, held: StoredRecord) -> tuple[TermVector, PassageIndex] | None:
     """Read `vector_of` and `passages_of` together."""
     row = db.execute(
         "SELECT length, tokens, stems, sizes, starts, words FROM passage_index JOIN term_vector USING (doc)"
@@ -87,9 +89,9 @@ def newest_with_hashes(
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
         " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
     )
-    found, left = list[int](), _MOST_SCANNED_BYTES
+    found, left = list[int](), _MAX_SCANNED_BYTES
     with closing(db.execute(statement, (json.dumps(langs),))) as rows:
-        while left > 0 and len(found) < _MOST_FOUND and (row := rows.fetchone()):
+        while left > 0 and len(found) < _MAX_SCAN_RESULTS and (row := rows.fetchone()):
             if not counts(row[0]):
                 continue
             left -= len(row[1])
@@ -110,7 +112,7 @@ def with_stems_in_a_row(
     return [doc for (doc,) in rows]
 
 
-def vector_of(db: sqlite3.Connection, held: Held) -> TermVector | None:
+def vector_of(db: sqlite3.Connection, held: StoredRecord) -> TermVector | None:
     """Read the vector of a record's text; None until the index has read that text."""
     row = db.execute(
         # The record may be from an earlier snapshot, and SQLite reuses rowids.

@@ -18,9 +18,9 @@ from pkn_protocol.text.vocabulary import listed_form, listed_words
 from pknd.storage.store.index.postings import Words
 from pknd.storage.store.rows import insert_rows
 
-MOST_WORDS = 200
+MAX_COMPLETIONS = 200
 """A prefix expands to this many of its most frequent words."""
-_MOST_READ = 10_000
+_MAX_SCANNED_LISTS = 10_000
 """Newest uncounted lists that are scanned to expand a prefix."""
 _FEW_UNCOUNTED = 100
 """Scanning so many lists costs less than writing all over the table after each new note."""
@@ -86,9 +86,9 @@ def words_of(db: sqlite3.Connection, docs: Sequence[int]) -> str:
 
 def completions_in(words: str, beginning: str) -> list[str]:
     """List the most frequent words with a prefix among `words_of`."""
-    sought = listed_form(beginning)
-    found = sorted(sought + rest.partition("\n")[0] for rest in words.split(f"\n{sought}")[1:])
-    return [word for word, _ in Counter(found).most_common(MOST_WORDS)]
+    listed_prefix = listed_form(beginning)
+    found = sorted(listed_prefix + rest.partition("\n")[0] for rest in words.split(f"\n{listed_prefix}")[1:])
+    return [word for word, _ in Counter(found).most_common(MAX_COMPLETIONS)]
 
 
 def long_words(db: sqlite3.Connection, least_chars: int) -> str:
@@ -97,7 +97,9 @@ def long_words(db: sqlite3.Connection, least_chars: int) -> str:
         "SELECT group_concat(word, x'0a') FROM word WHERE length(word) >= ?", (least_chars,)
     ).fetchone()
     others: set[str] = set()
-    for (words,) in db.execute(f"SELECT words FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?", (_MOST_READ,)):  # noqa: S608
+    for (words,) in db.execute(
+        f"SELECT words FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?", (_MAX_SCANNED_LISTS,)
+    ):  # noqa: S608
         others.update(words.split("\n"))
     return "\n".join(("", counted or "", *(word for word in others if len(word) >= least_chars), ""))
 
@@ -106,21 +108,23 @@ def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
     return {stem for word in words for stem in word_stems(word, langs)}
 
 
-def words_beginning_with(db: sqlite3.Connection, beginning: str, most: int | None = MOST_WORDS) -> list[str]:
+def words_beginning_with(
+    db: sqlite3.Connection, beginning: str, most: int | None = MAX_COMPLETIONS
+) -> list[str]:
     """List the words with a prefix that most documents have."""
-    sought = listed_form(beginning)
+    listed_prefix = listed_form(beginning)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
-        (sought, f"{sought}\U0010ffff", most or -1),
+        (listed_prefix, f"{listed_prefix}\U0010ffff", most or -1),
     )
     counts = Counter(dict(counted.fetchall()))
     # Python finds bytes several times as fast as SQLite's GLOB.
     lists = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?"  # noqa: S608
-    line = f"\n{sought}".encode()
-    for (words,) in db.execute(lists, (_MOST_READ,)):
+    line = f"\n{listed_prefix}".encode()
+    for (words,) in db.execute(lists, (_MAX_SCANNED_LISTS,)):
         if (first := words.find(line)) >= 0:
             counts.update(
-                sought + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
+                listed_prefix + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
             )
     return [word for word, _ in counts.most_common(most)]
 

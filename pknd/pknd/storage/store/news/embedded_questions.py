@@ -6,7 +6,7 @@ import sqlite3
 
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.news.arrivals import last_arrival, note_arrivals
-from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
 
 _IS_UNTOLD = (
     "record.rowid NOT IN (SELECT record FROM seen_news) AND NOT EXISTS"
@@ -14,7 +14,7 @@ _IS_UNTOLD = (
 )
 
 
-def embedded_questions(db: sqlite3.Connection, after: int, *, since: int, limit: int) -> list[Held]:
+def embedded_questions(db: sqlite3.Connection, after: int, *, since: int, limit: int) -> list[StoredRecord]:
     """List the newest questions from the time `since` (ms) on whose vectors have a `seq` above `after`.
 
     Edited questions are left out, and so are those that are personal news already or were seen.

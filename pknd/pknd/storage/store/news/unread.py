@@ -18,7 +18,7 @@ from pkn_protocol.control.news import (
     REVIVED,
     TRASHED,
 )
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
@@ -28,16 +28,16 @@ from pknd.storage.store.records.lookup import (
     IN_CIRCLE,
     NO_ATTACHMENT,
     Filter,
-    Held,
+    StoredRecord,
     filter_clauses,
 )
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
 from pknd.storage.store.rows import insert_found, parts, select_in
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_LOOKED
 
-MOST_NEWS = 10_000
+MAX_NEWS = 10_000
 """Most unseen news kept. The oldest are dropped: watched changes late, and other personal ones last."""
-MOST_SEEN = 1_000
+MAX_SEEN_NEWS = 1_000
 """Personal news in the history, and as many others."""
 _AT_ONCE = 500
 _LATEST_VERSIONS = 20
@@ -164,11 +164,11 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
     _join_edits(db, [one.seq for one in found if one.since is not None])
     forget_arrivals(db, upto)
     [count] = db.execute("SELECT count(*) FROM news").fetchone()
-    if count > MOST_NEWS:
+    if count > MAX_NEWS:
         db.execute(
             "DELETE FROM news WHERE seq IN"  # noqa: S608
             f" (SELECT seq FROM news ORDER BY {_PERSONAL}, reason IS NOT ?, seq LIMIT ?)",
-            (_WATCHED, count - MOST_NEWS),
+            (_WATCHED, count - MAX_NEWS),
         )
         _forget_matches(db)
 
@@ -255,7 +255,7 @@ def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = 
         f" FROM record WHERE rowid IN (SELECT record FROM news WHERE {which} UNION ALL"
         f" SELECT one.rowid FROM (SELECT DISTINCT about FROM news WHERE {which})"
         " CROSS JOIN record AS one ON one.item = about AND one.head)",
-        (now, MOST_AHEAD_MS, now, MOST_AHEAD_MS, *about, *about),
+        (now, MAX_AHEAD_MS, now, MAX_AHEAD_MS, *about, *about),
     ).fetchone()
     return float(min((one for one in times if one is not None), default=math.inf))
 
@@ -289,10 +289,10 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     ]
 
 
-def was_seen(db: sqlite3.Connection, records: Sequence[Held]) -> bool:
+def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
     """Tell whether one of these records was read, or was here at the last look and is not unread."""
 
-    def is_in(table: str, one: Held) -> bool:
+    def is_in(table: str, one: StoredRecord) -> bool:
         return bool(db.execute(f"SELECT 1 FROM {table} WHERE record = ?", (one.rowid,)).fetchone())  # noqa: S608
 
     return any(
@@ -319,7 +319,7 @@ def _visible(now: int) -> tuple[str, list[object]]:
     # A mention is told once, so it must outlast its version.
     others = f"({_IS_REMARK} OR news.reason = 'mention' OR {IN_JOIN}) AND record.shown AND {about}"
     told = f"iif(news.event IS NULL, ({items}) OR ({others}), {_IS_TRUE})"
-    return f"(+record.time <= ? AND {told})", [now + MOST_AHEAD_MS, *values, *more]
+    return f"(+record.time <= ? AND {told})", [now + MAX_AHEAD_MS, *values, *more]
 
 
 def _on_visible_item(now: int) -> tuple[str, list[object]]:
@@ -330,12 +330,12 @@ def _on_visible_item(now: int) -> tuple[str, list[object]]:
         " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         f" AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {shown})"
     )
-    return clause, [now, now + MOST_AHEAD_MS, *values]
+    return clause, [now, now + MAX_AHEAD_MS, *values]
 
 
 def has_news(db: sqlite3.Connection, item: Cid, *, now: int) -> bool:
     found = "SELECT 1 FROM news CROSS JOIN record ON news.record = record.rowid WHERE about = ? AND time <= ?"
-    return db.execute(found, (item, now + MOST_AHEAD_MS)).fetchone() is not None
+    return db.execute(found, (item, now + MAX_AHEAD_MS)).fetchone() is not None
 
 
 def mark_items_seen(db: sqlite3.Connection, items: Sequence[Cid], *, now: int) -> None:
@@ -345,7 +345,7 @@ def mark_items_seen(db: sqlite3.Connection, items: Sequence[Cid], *, now: int) -
 
 def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object], now: int) -> None:
     chosen = f"FROM news CROSS JOIN record ON record.rowid = news.record WHERE {which} AND +record.time <= ?"
-    values = [*values, now + MOST_AHEAD_MS]
+    values = [*values, now + MAX_AHEAD_MS]
     clause, more = _visible(now)
     db.execute(
         "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor, since)"
@@ -357,7 +357,7 @@ def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object
     db.executemany(
         f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({_PERSONAL}) = ?"  # noqa: S608
         " ORDER BY seen DESC, seq DESC LIMIT -1 OFFSET ?)",
-        [(True, MOST_SEEN), (False, MOST_SEEN)],
+        [(True, MAX_SEEN_NEWS), (False, MAX_SEEN_NEWS)],
     )
     _forget_matches(db)
 

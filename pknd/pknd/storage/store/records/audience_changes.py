@@ -15,7 +15,7 @@ from pknd.storage.store.rows import insert_rows, select_found
 from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
-_MOST_STEPS = 16
+_MAX_CHAIN_LENGTH = 16
 """Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
 
 
@@ -73,7 +73,7 @@ def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
 def _successors(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
     """Follow an item's moves. Return the current items, and the passed ones from `old` on."""
     found, passed = list[Cid](), [old]
-    for earlier in islice(passed, _MOST_STEPS):
+    for earlier in islice(passed, _MAX_CHAIN_LENGTH):
         claims = db.execute(
             f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
             " GROUP BY item, author ORDER BY min(time) DESC, item",

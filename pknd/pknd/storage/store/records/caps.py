@@ -18,7 +18,7 @@ _RESERVE = 2
 """Retractions and withdrawals may fill this multiple of their cap."""
 _KEY_BYTES = 4096
 """Weight of an epoch's key. It is small on disk, but costs a proof on every connection."""
-_LEAST_KEYS = 128
+_MIN_KEYS = 128
 
 _OF_KIND = "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
 _HELD = {
@@ -64,7 +64,7 @@ class CapCheck:
         """Tell whether more epoch keys of an author may be stored."""
         caps = self._caps(author)
         held: int = self._db.execute("SELECT count(*) FROM epoch WHERE author = ?", (author,)).fetchone()[0]
-        return caps is None or held < max(_LEAST_KEYS, caps.each_kind // _KEY_BYTES)
+        return caps is None or held < max(_MIN_KEYS, caps.each_kind // _KEY_BYTES)
 
     def _kind(self, record: Record) -> str:
         """Return a record's cap class. Separate caps keep a thief's flood from blocking the removal."""

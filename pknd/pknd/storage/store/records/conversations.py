@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Iterable
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.duties import Carried, Passage
+from pkn_protocol.questions.duties import Carried, ReferralCandidate
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import progress_of
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.referrals import SOLVED, is_kept, original_of, referral_in
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import BY_COLLEAGUE, BY_KNOWN, Held, decoded, get, versions
+from pknd.storage.store.records.lookup import BY_COLLEAGUE, BY_KNOWN, StoredRecord, decoded, get, versions
 from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
@@ -49,7 +49,7 @@ def read_side(db: sqlite3.Connection, item: Cid, also: Iterable[Record] = ()) ->
     )
 
 
-def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[Passage, ...]:
+def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[ReferralCandidate, ...]:
     """Read the user's items that may be referrals of a question, the oldest first."""
     reported = [way.referral for way in progress_of(question) if way.carrier == me]
     linking = [item for item in _linking(db, question.item, "question") if owner_of(db, item) == me]
@@ -59,7 +59,7 @@ def read_passages(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple
         if item in reported or any(question_of(version) == question.item for version in held):
             own = tuple(version for version in held if version.author == me)
             written = frozenset(map(Cid, COPIED_ANSWER.of(item, "").members(db).values()))
-            passages.append(Passage(read_side(db, item), own, written))
+            passages.append(ReferralCandidate(read_side(db, item), own, written))
     return tuple(passages)
 
 
@@ -107,7 +107,7 @@ def comment_with(db: sqlite3.Connection, note: Cid, author: AuthorId | None = No
     )
 
 
-def kept_copies(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[Held]:
+def kept_copies(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[StoredRecord]:
     """List the notes that an asker has kept of an enclosure, the oldest first. Some may be in the trash."""
     items = (item for item in _linking(db, note, "note") if owner_of(db, item) == asker)
     notes = (held for item in items if not has_ended(db, item) and (held := current_version(db, item)))

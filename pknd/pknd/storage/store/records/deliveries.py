@@ -38,7 +38,7 @@ class Stage(IntEnum):
     MAILBOX = 3
 
 
-class Waiting(NamedTuple):
+class PendingDelivery(NamedTuple):
     sealed: Cid
     row: int
     stage: int
@@ -125,7 +125,7 @@ def _move(db: sqlite3.Connection, sealed: Iterable[Cid], old: tuple[Stage, Stage
     )
 
 
-def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[Waiting]:
+def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[PendingDelivery]:
     """List the records that wait for a receipt, newest first."""
     rows = db.execute(
         f"SELECT sealed.id, record.rowid, stage, record.head OR record.kind = 'comment' FROM {_ROWS}"  # noqa: S608
@@ -133,12 +133,12 @@ def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[Wait
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC",
         tuple(audiences),
     )
-    return [Waiting(*row) for row in rows]
+    return [PendingDelivery(*row) for row in rows]
 
 
-def waiting_in_public(db: sqlite3.Connection) -> list[Waiting]:
+def waiting_in_public(db: sqlite3.Connection) -> list[PendingDelivery]:
     rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_ROWS} WHERE wire")  # noqa: S608
-    return [Waiting(*row) for row in rows]
+    return [PendingDelivery(*row) for row in rows]
 
 
 def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:

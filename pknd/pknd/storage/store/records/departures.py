@@ -13,7 +13,7 @@ from pknd.storage.store.records.admins import has_admin_right, note_admin
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, note_reader, withheld_of
 from pknd.storage.store.records.ingest import take_effect
-from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, held_of_row
 from pknd.storage.store.records.remarks import refresh_remarks
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.records.versions import STATE_KINDS, refresh_item
@@ -57,7 +57,7 @@ def apply_departure(
 
 def withhold_unlisted(
     db: sqlite3.Connection, circle: str, person: AuthorId, spared: Collection[bytes] = ()
-) -> list[Held]:
+) -> list[StoredRecord]:
     """Withhold a person's records that no departure lists, but for some epochs, and return them."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
@@ -122,7 +122,7 @@ def _release(db: sqlite3.Connection, person: AuthorId) -> None:
             take_effect(db, held)
 
 
-def _withhold(db: sqlite3.Connection, held: Held) -> None:
+def _withhold(db: sqlite3.Connection, held: StoredRecord) -> None:
     record = held.record
     db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
     db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))

@@ -20,7 +20,7 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import save_before_drop, save_signatures
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, Held, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, StoredRecord, decoded, get, held_of_row
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.recognised import parts_about
 from pknd.storage.store.records.remarks import REMARKS
@@ -134,7 +134,7 @@ def _orphaned_parts(db: sqlite3.Connection, drop: Record, gone: Collection[Cid])
     return list(parts)
 
 
-def _ended_records(db: sqlite3.Connection, drop: Record) -> list[Held]:
+def _ended_records(db: sqlite3.Connection, drop: Record) -> list[StoredRecord]:
     query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND +audience = ? AND +kind <> ?"  # noqa: S608
     found = map(held_of_row, db.execute(query, (drop.item_id, drop.audience, DROP)))
     return [held for held in found if is_deleted_by_end(held.record)]

@@ -14,8 +14,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_part
-from pkn_protocol.records.relayed import SAID_KINDS
-from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
 from pknd.storage.store.settings import READER_TAGS
 
 DELETING_KINDS = ("retraction", "drop")
@@ -80,7 +80,7 @@ def takes_writer(db: sqlite3.Connection, record: Record) -> bool:
         " (SELECT rowid FROM record WHERE id = ?1 UNION ALL SELECT record FROM replaced WHERE old = ?1)",
         (record.item,),
     )
-    is_remark = any(kind in SAID_KINDS and author == record.author for kind, author in rows)
+    is_remark = any(kind in ABOUT_OR_RELAYED_KINDS and author == record.author for kind, author in rows)
     return not is_remark or is_held_item(db, record.item)
 
 
@@ -102,7 +102,7 @@ def waiting_retraction(db: sqlite3.Connection, remark: Record) -> Cid | None:
     return None if row[0] is None else Cid(row[0])
 
 
-def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[Held]:
+def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[StoredRecord]:
     """List the records of a person that are withheld now, oldest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_without_effect"  # noqa: S608

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 
 from pkn_protocol.records.hidden import KIND
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.lookup import COLUMNS, Held, get_row, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_row, held_of_row
 from pknd.storage.store.settings import OWNER_SQL
 
 
-def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Held]:
+def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[StoredRecord]:
     """Find the records with the comments of one version of an item, or of one remark on it."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND +audience = 'private'"  # noqa: S608
@@ -21,7 +21,7 @@ def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Held]:
     return list(map(held_of_row, rows))
 
 
-def hidden_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[Held]:
+def hidden_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[StoredRecord]:
     """Find the records that are to be deleted with these versions or remarks."""
     records = [held.record for rowid in rowids if (held := get_row(db, rowid)) is not None]
     return [one for record in records for one in hidden_records(db, record.item_id, record.id)]

@@ -37,7 +37,7 @@ from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
 from pknd.storage.store.records.insertion import Row, index_versions, insert_records, next_rowid
-from pknd.storage.store.records.lookup import Held, decoded
+from pknd.storage.store.records.lookup import StoredRecord, decoded
 from pknd.storage.store.records.lost_audience_changes import is_lost_audience_change
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
@@ -107,7 +107,7 @@ def ingest_unrefreshed(
     return _apply(db, outer, near) if inner is None else _take_inner(db, inner, outer, near, text)
 
 
-def take_effect(db: sqlite3.Connection, held: Held) -> None:
+def take_effect(db: sqlite3.Connection, held: StoredRecord) -> None:
     """Let a record that was withheld do what it says, unless it was deleted meanwhile."""
     if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (held.record.id,)).rowcount:
         return

@@ -13,14 +13,21 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import former_names, name_key
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    COLUMNS,
+    NO_FEED_ENTRY,
+    VISIBLE,
+    StoredRecord,
+    held_of_row,
+)
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import OWNER_SQL
 
 NAMED = "item_name CROSS JOIN record ON record.rowid = item_name.record"
 PRESENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
 """SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
-MOST_NAMESAKES = 2000
+MAX_NAMESAKES = 2000
 """Versions of one name that are compared. Each folder may have its README."""
 _IN_TRASH = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
@@ -45,7 +52,7 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
     insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
 
 
-def files_beside(db: sqlite3.Connection, item: Cid, beginning: str) -> list[Held]:
+def files_beside(db: sqlite3.Connection, item: Cid, beginning: str) -> list[StoredRecord]:
     """List the current files in an item's folder that have its readers, by the `beginning` of a `name_key`.
 
     Outside a circle the folder is the owner's, so nobody can put a file beside another person's.
@@ -56,7 +63,7 @@ def files_beside(db: sqlite3.Connection, item: Cid, beginning: str) -> list[Held
         " WHERE own.item = ? AND own.live AND item_name.name > ?2 AND item_name.name < ?2 || char(1114111)"
         f" AND is_file AND {VISIBLE} AND other.live AND other.folder = own.folder"
         " AND record.audience IS lead.audience AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
-        (item, beginning, MOST_NAMESAKES),
+        (item, beginning, MAX_NAMESAKES),
     )
     return [held_of_row(row) for row in rows]
 
@@ -66,13 +73,13 @@ def folder_key(path: str | None) -> str:
     return name_key((path or "").rstrip("/") + "/")
 
 
-def titled(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[Held]:
+def titled(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
     """List known people's items that have a title now. Letter case counts only to tell them apart."""
     wanted = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED} WHERE name = ? AND {wanted}"  # noqa: S608
         " ORDER BY time, id LIMIT ?",
-        (name_key(title), MOST_NAMESAKES),
+        (name_key(title), MAX_NAMESAKES),
     )
     found = [
         (one, one.record.body.title) for one in map(held_of_row, rows) if isinstance(one.record.body, Item)
@@ -90,7 +97,7 @@ def titles_beginning(db: sqlite3.Connection, beginning: str, *, trashed: bool, l
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED} WHERE name >= ?1 AND name < ?1 || char(1114111) AND {wanted}"  # noqa: S608
         " ORDER BY name LIMIT ?2",
-        (name_key(beginning), MOST_NAMESAKES),
+        (name_key(beginning), MAX_NAMESAKES),
     )
     records = [stored.record for stored in map(held_of_row, rows)]
     titles = [
@@ -100,7 +107,7 @@ def titles_beginning(db: sqlite3.Connection, beginning: str, *, trashed: bool, l
     return list(dict.fromkeys(fitting))[:limit]
 
 
-def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) -> list[Held]:
+def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) -> list[StoredRecord]:
     """List items whose folder and name contain all typed words: those for `audience` first.
 
     For a circle, the items of other circles are left out.

@@ -24,7 +24,7 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, decoded, get, held_of_row
 from pknd.storage.store.records.recognised import NO_PART
 from pknd.storage.store.records.removal import drop_unused_blocks
 from pknd.storage.store.records.seen import unseen_versions
@@ -122,7 +122,9 @@ def can_keep(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM pragma_table_info('kept_record')").fetchone() is not None
 
 
-def _save(db: sqlite3.Connection, cause: Record, lost: Sequence[Held], *, with_versions: bool) -> None:
+def _save(
+    db: sqlite3.Connection, cause: Record, lost: Sequence[StoredRecord], *, with_versions: bool
+) -> None:
     item, me = cause.item_id, OWNER.get(db)
     refresh_stale(db)
     readable, deleted = state_of(db, item).readable, {one.rowid for one in lost}
@@ -157,7 +159,7 @@ def _save(db: sqlite3.Connection, cause: Record, lost: Sequence[Held], *, with_v
     )
 
 
-def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = None) -> list[Held]:
+def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = None) -> list[StoredRecord]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND +kind IN ({kinds}) AND coalesce(author = ?, 1)"  # noqa: S608
         f" AND (understood OR kind <> '{DROP}') AND {NO_PART}",
@@ -166,7 +168,7 @@ def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = 
     return [held_of_row(row) for row in rows]
 
 
-def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[Held]:
+def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[StoredRecord]:
     """List others' versions that name the user as a co-writer, or inherited the user's lines."""
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608

@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from pkn_protocol.pages.history import authors_of
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, held_of_row
 from pknd.storage.store.settings import OWNER
 
 IS_LATE = "record.rowid IN (SELECT record FROM late_version)"
@@ -26,7 +26,7 @@ def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None
         db.execute("INSERT INTO arrival (record) VALUES (?)", (row,))
 
 
-def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[Held]:
+def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[StoredRecord]:
     """List the late versions of all items. `undrafted` leaves out those that `note_drafted` has marked."""
     query = f"SELECT {COLUMNS} FROM {_LATE} WHERE NOT (drafted AND ?)"  # noqa: S608
     return [held_of_row(row) for row in db.execute(query, (undrafted,))]
@@ -37,12 +37,12 @@ def note_drafted(db: sqlite3.Connection, versions: Collection[Cid]) -> None:
     db.executemany(query, [(version,) for version in versions])
 
 
-def is_late(db: sqlite3.Connection, held: Held) -> bool:
+def is_late(db: sqlite3.Connection, held: StoredRecord) -> bool:
     query = "SELECT 1 FROM late_version WHERE record = ?"
     return not held.shown and db.execute(query, (held.rowid,)).fetchone() is not None
 
 
-def is_concealed(db: sqlite3.Connection, held: Held) -> bool:
+def is_concealed(db: sqlite3.Connection, held: StoredRecord) -> bool:
     """Tell whether a version is late, and the user is neither one of its writers nor an admin."""
     if not is_late(db, held) or (me := OWNER.get(db)) in authors_of(held.record):
         return False

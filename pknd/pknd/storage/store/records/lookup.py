@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS, REFUSED_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS, REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
@@ -17,7 +17,7 @@ from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import select_found
 from pknd.storage.store.settings import OWNER_SQL
 
-MOST_OF_SHORT = 4
+MAX_PER_SHORT_ID = 4
 """Most records returned for one author's short id. Collisions are deliberate."""
 CORRECTION_MS = REFUSED_AHEAD_MS // 2
 """A copy that corrects a wrong clock is earlier by more than this. Ordinary skew must refuse no record."""
@@ -90,7 +90,7 @@ VISIBLE = f"{_CURRENT} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
 _NO_TWIN = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 _IS_NO_NEW_ITEM = (
-    f"record.id <> record.item OR record.time <= record.received + {MOST_AHEAD_MS}"  # noqa: S608
+    f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
     f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
 )
 """SQL for heads that show even if they lie ahead: a wrong clock may delay an item, but not hide it again."""
@@ -100,7 +100,7 @@ _INTRODUCED = f"({IN_CIRCLE} OR {_SHARED} OR EXISTS ({_ITS_COPY} AND {_BY_NEIGHB
 
 
 @value_class
-class Held:
+class StoredRecord:
     """A stored record with its row's state."""
 
     rowid: int
@@ -130,17 +130,17 @@ def decoded(block: bytes) -> Record:
     return decode_record(block)
 
 
-def held_of_row(row: Row) -> Held:
+def held_of_row(row: Row) -> StoredRecord:
     """Decode a row of `COLUMNS`."""
-    return Held(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
+    return StoredRecord(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
 
 
-def get(db: sqlite3.Connection, cid: Cid) -> Held | None:
+def get(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
     row = db.execute(f"SELECT {COLUMNS} FROM record WHERE id = ?", (cid,)).fetchone()  # noqa: S608
     return None if row is None else held_of_row(row)
 
 
-def get_row(db: sqlite3.Connection, rowid: int) -> Held | None:
+def get_row(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
     row = db.execute(f"SELECT {COLUMNS} FROM record WHERE rowid = ?", (rowid,)).fetchone()  # noqa: S608
     return None if row is None else held_of_row(row)
 
@@ -178,7 +178,7 @@ def of_shorts(
         author,
     ):
         found[short_id(cid)].append((cid, None if block is None else Travelling(block, audience, scope)))
-    return [one for meant in found.values() for one in meant[:MOST_OF_SHORT]]
+    return [one for meant in found.values() for one in meant[:MAX_PER_SHORT_ID]]
 
 
 def travelling(db: sqlite3.Connection, cid: Cid) -> Travelling | None:
@@ -288,7 +288,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         f"(+record.author IN lead OR {_NOT_CARRIED})" if wanted.leads else _NOT_CARRIED,
         _NO_TWIN,
     ]
-    values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
+    values: list[object] = [wanted.now, wanted.now + MAX_AHEAD_MS]
     if wanted.author is not None:
         clauses.append("record.author = ?")
         values.append(wanted.author)
@@ -361,14 +361,14 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
 
 def listed(
     db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
-) -> list[Held]:
+) -> list[StoredRecord]:
     """List shown items, newest first. `before` is the previous batch's last (time, row).
 
     Items from over a day ahead come last. A clock that was wrong has let them in.
     """
     (clause, values), latest = filter_clauses(wanted), wanted.now + REFUSED_AHEAD_MS
 
-    def read(stretch: str, most: int, cursor: tuple[int, int] | None) -> list[Held]:
+    def read(stretch: str, most: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
         rest = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
         rows = db.execute(
             f"SELECT {COLUMNS} FROM record WHERE {clause} AND {stretch}{rest}"  # noqa: S608
@@ -389,7 +389,7 @@ def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
     return None if row is None else int(row[0])
 
 
-def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List an item's held versions, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
@@ -399,13 +399,13 @@ def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
     return [held_of_row(row) for row in rows]
 
 
-def notices_before(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def notices_before(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the notices of the earlier items that still have an item's old versions and comments."""
     found = (notice_of(db, old) for old in earlier_items(db, item))
     return [held for notice in found if notice and (held := get(db, notice.id))]
 
 
-def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
+def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[StoredRecord]:
     """List shown items that link to an item, near authors first so that spam cannot hide them."""
     found = _linking(db, item, most)
     for old in earlier_items(db, item):
@@ -413,7 +413,7 @@ def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     return list({one.rowid: one for one in found}.values())[:most]
 
 
-def _linking(db: sqlite3.Connection, item: bytes, most: int) -> list[Held]:
+def _linking(db: sqlite3.Connection, item: bytes, most: int) -> list[StoredRecord]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
         f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",
@@ -422,7 +422,7 @@ def _linking(db: sqlite3.Connection, item: bytes, most: int) -> list[Held]:
     return [held_of_row(row) for row in rows]
 
 
-def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> Held | None:
+def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> StoredRecord | None:
     """Return a person's unreplaced record of a kind with the greatest (time, id)."""
     row = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ? AND kind = ? AND understood AND NOT EXISTS"  # noqa: S608
@@ -434,7 +434,7 @@ def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> Held | None:
     return None if row is None else held_of_row(row)
 
 
-def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -> Iterator[Held]:
+def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -> Iterator[StoredRecord]:
     """Yield a kind's records, oldest first."""
     condition = "" if author is None else " AND author = ?"
     values = (kind,) if author is None else (kind, author)

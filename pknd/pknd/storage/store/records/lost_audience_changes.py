@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.audience_changes import has_head, later_items
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.places import is_marked_attached
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.social.own_settings import shares_state
@@ -35,7 +35,7 @@ def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
     return has_head(db, item) and not later_items(db, item)
 
 
-def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[Held]:
+def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[StoredRecord]:
     """List the retractions that wait. Those of attachments are last, since these follow their notes."""
     found = [
         one

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.audience_changes import earlier_items
@@ -16,7 +16,7 @@ from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
     NO_HIDDEN_LEAD,
     VISIBLE,
-    Held,
+    StoredRecord,
     held_of_row,
 )
 from pknd.storage.store.records.version_list import VersionIds
@@ -61,12 +61,12 @@ class CommentList:
 
     def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
         self._db = db
-        self._values = {"item": item, "now": now, "latest": now + MOST_AHEAD_MS}
+        self._values = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
 
     def count(self) -> int:
         return self._count("1")
 
-    def part(self, skip: int, most: int) -> list[Held]:
+    def part(self, skip: int, most: int) -> list[StoredRecord]:
         rest = "ORDER BY time DESC, id DESC LIMIT :most OFFSET :skip"
         found = list(self._held("record_comment", f"{BY_KNOWN} {rest}", most=most, skip=skip))
         if len(found) < most:
@@ -76,7 +76,7 @@ class CommentList:
             found += self._held("record_comment", far, most=most - len(found), skip=skip)
         return found
 
-    def position(self, comment: Held) -> int:
+    def position(self, comment: StoredRecord) -> int:
         """Count the comments that are listed before one."""
         newer = "(time, id) > (:time, :id)"
         query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
@@ -84,26 +84,26 @@ class CommentList:
         before = f"{BY_KNOWN} {'AND' if is_known else 'OR'} {newer}"
         return self._count(before, time=comment.record.time, id=comment.record.id)
 
-    def named(self, cid: Cid) -> list[Held]:
+    def named(self, cid: Cid) -> list[StoredRecord]:
         """Find the current wording of a comment by the id of any of its versions."""
         rows = "SELECT rowid FROM record WHERE id = :id UNION ALL SELECT record FROM replaced WHERE old = :id"
         return list(self._held(None, f"rowid IN ({rows})", id=cid))
 
-    def since(self, time: int, most: int) -> list[Held]:
+    def since(self, time: int, most: int) -> list[StoredRecord]:
         """List comments from a time on, oldest first."""
         later = "time >= :time ORDER BY time, id LIMIT :most"
         return list(self._held("record_comment", later, time=time, most=most))
 
-    def with_patches(self) -> list[Held]:
+    def with_patches(self) -> list[StoredRecord]:
         """List the comments that suggest a change, oldest first."""
         return list(self._held("record_patch", "has_patch ORDER BY time, id"))
 
-    def replies(self, comment: Cid, most: int) -> list[Held]:
+    def replies(self, comment: Cid, most: int) -> list[StoredRecord]:
         """List the newest replies to a comment."""
         newest = "subject = :id ORDER BY time DESC LIMIT :most"
         return list(self._held("record_about", newest, id=comment, most=most))
 
-    def with_quotes(self, most: int) -> list[Held]:
+    def with_quotes(self, most: int) -> list[StoredRecord]:
         """List known people's newest comments that have a quote, but none that is plainly resolved."""
         names = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
         has = f"EXISTS (SELECT 1 {_REPLIES} AND subject IN ({names}) AND {BY_KNOWN} AND mark = '{{}}')"
@@ -116,7 +116,7 @@ class CommentList:
         query = f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_COMMENTS} AND ({condition})"  # noqa: S608
         return int(self._db.execute(query, self._values | values).fetchone()[0])
 
-    def _held(self, index: str | None, rest: str, **values: object) -> Iterator[Held]:
+    def _held(self, index: str | None, rest: str, **values: object) -> Iterator[StoredRecord]:
         way = "NOT INDEXED" if index is None else f"INDEXED BY {index}"
         query = f"SELECT {COLUMNS} FROM record {way} WHERE {_COMMENTS} AND {rest}"  # noqa: S608
         return map(held_of_row, self._db.execute(query, self._values | values).fetchall())

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import StoredRecord, get
 from pknd.storage.store.records.states import packed, state_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -65,9 +65,9 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
     return None if row is None else Place(row[0], row[1], key_path(row[2]) if row[3] else None, bool(row[4]))
 
 
-def folder_moves(db: sqlite3.Connection, version: Cid) -> list[Held]:
+def folder_moves(db: sqlite3.Connection, version: Cid) -> list[StoredRecord]:
     """List a version, and those before it that differ from it in their folder alone."""
-    found: list[Held] = []
+    found: list[StoredRecord] = []
     held = get(db, version)
     while held is not None and (not found or _is_move(held.record.body, found[-1].record.body)):
         found.append(held)
@@ -110,7 +110,7 @@ def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Ite
     _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
 
 
-def put_state(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> None:
+def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
     """Store an item's state at the record that stands for it."""
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
@@ -120,7 +120,9 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> No
         _attach_pictures(db, _pictures_about(lead.record, item))
 
 
-def _last_batch(db: sqlite3.Connection, state: ItemState, lead: Held) -> tuple[bytes | None, int | None]:
+def _last_batch(
+    db: sqlite3.Connection, state: ItemState, lead: StoredRecord
+) -> tuple[bytes | None, int | None]:
     """Find the batch that imported, trashed or restored an item, unless it was edited or moved later."""
     version, trash = lead.record, state.trash
     if state.ended:

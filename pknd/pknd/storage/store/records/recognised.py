@@ -8,7 +8,15 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.recognised import MARK, NO_WORDS, Part, Recognised, counting, kind_of, read_part
+from pkn_protocol.records.recognised import (
+    MARK,
+    NO_WORDS,
+    Recognised,
+    RecognisedPart,
+    counting,
+    kind_of,
+    read_part,
+)
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.index.document_texts import read_later
 from pknd.storage.store.index.file_uses import is_unlinked, track_use
@@ -21,12 +29,12 @@ from pknd.storage.store.settings import OWNER_SQL
 NO_PART = f"mark IS NOT '{MARK}'"
 """SQL that leaves the comments with recognised words out."""
 _PARTS = f"record INDEXED BY record_mark WHERE mark = '{MARK}' AND item = ?"
-_MOST_PARTS = 2048
+_MAX_PARTS = 2048
 """Parts of one file that are read, the newest first: some 5,000 pages."""
 
 
-@word_cache(maxsize=_MOST_PARTS)
-def _part_in(block: bytes) -> Part | None:
+@word_cache(maxsize=_MAX_PARTS)
+def _part_in(block: bytes) -> RecognisedPart | None:
     return read_part(decoded(block))
 
 
@@ -48,7 +56,7 @@ def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
     rows = db.execute(
         f"SELECT subject, time, block FROM {_PARTS} AND understood AND audience IS ? AND (? OR author = ?)"  # noqa: S608
         " ORDER BY time DESC, id DESC LIMIT ?",
-        (version.item_id, version.audience, state.circle is not None, owner, _MOST_PARTS),
+        (version.item_id, version.audience, state.circle is not None, owner, _MAX_PARTS),
     ).fetchall()
     same = {about for about in {row[0] for row in rows} if has_content_of(db, about, version)}
     return counting(
@@ -58,7 +66,7 @@ def stored_words(db: sqlite3.Connection, version: Record) -> Recognised:
 
 def has_room(db: sqlite3.Connection, item: Cid, parts: int) -> bool:
     """Tell whether a file's oldest parts, which may be corrections, would still be read after some more."""
-    return bool(db.execute(f"SELECT count(*) FROM {_PARTS}", (item,)).fetchone()[0] + parts <= _MOST_PARTS)  # noqa: S608
+    return bool(db.execute(f"SELECT count(*) FROM {_PARTS}", (item,)).fetchone()[0] + parts <= _MAX_PARTS)  # noqa: S608
 
 
 def has_content_of(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
@@ -69,7 +77,7 @@ def has_content_of(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
     return body_of(held.record).payload == body_of(version).payload
 
 
-def subject_of(db: sqlite3.Connection, part: Part) -> Cid | None:
+def subject_of(db: sqlite3.Connection, part: RecognisedPart) -> Cid | None:
     """Find the version that a stored part is about."""
     body = held.record.body if part.id and (held := get(db, part.id)) else None
     return body.about if isinstance(body, Comment) else None

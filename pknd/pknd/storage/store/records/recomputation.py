@@ -39,7 +39,7 @@ from pknd.storage.store.records.former_members import is_withheld
 from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_row
 from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.recognised import reindex_words
 from pknd.storage.store.records.remarks import REMARKS, add_remark, is_never_shown, remember_carried
@@ -50,7 +50,7 @@ from pknd.storage.store.sources.shared_feeds import take_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 _BATCH_RECORDS = 1000
-_Apply = Callable[[sqlite3.Connection, Sequence[Held]], None]
+_Apply = Callable[[sqlite3.Connection, Sequence[StoredRecord]], None]
 
 
 class Recomputation(NamedTuple):
@@ -77,7 +77,7 @@ def recompute(db: sqlite3.Connection, report: Callable[[str], None] = lambda _: 
         db.execute("DELETE FROM recomputation WHERE name = ?", (name,))
 
 
-def _read_record(db: sqlite3.Connection, row: int) -> Held | None:
+def _read_record(db: sqlite3.Connection, row: int) -> StoredRecord | None:
     try:
         return get_row(db, row)
     except (RecordError, BadEncoding) as error:
@@ -86,8 +86,8 @@ def _read_record(db: sqlite3.Connection, row: int) -> Held | None:
         return None
 
 
-def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
-    def apply_to_all(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _each(apply: Callable[[sqlite3.Connection, StoredRecord], object]) -> _Apply:
+    def apply_to_all(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
         for held in batch:
             try:
                 apply(db, held)
@@ -98,7 +98,7 @@ def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
     return apply_to_all
 
 
-def _copy_fields(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _copy_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     db.executemany(
         f"UPDATE record SET ({FIELD_COLUMNS}) = ({FIELD_MARKS}) WHERE rowid = ?",
         [(*fields_of(held.record), held.rowid) for held in batch],
@@ -106,22 +106,22 @@ def _copy_fields(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
     index_named_ids(db, [(held.rowid, held.record) for held in batch])
 
 
-def _mark_unread(db: sqlite3.Connection, held: Held, *, outdated: bool = False) -> None:
+def _mark_unread(db: sqlite3.Connection, held: StoredRecord, *, outdated: bool = False) -> None:
     into = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
     db.execute(f"{into} unread_document (doc, outdated) VALUES (?, ?)", (held.rowid, outdated))
 
 
-def _reread_document(db: sqlite3.Connection, held: Held) -> None:
+def _reread_document(db: sqlite3.Connection, held: StoredRecord) -> None:
     if document_of(held.record) is not None:
         _mark_unread(db, held)
 
 
-def _reread_pdf(db: sqlite3.Connection, held: Held) -> None:
+def _reread_pdf(db: sqlite3.Connection, held: StoredRecord) -> None:
     if (kind := document_of(held.record)) and kind.media_type == PDF:
         _mark_unread(db, held)
 
 
-def _reread_office_file(db: sqlite3.Connection, held: Held) -> None:
+def _reread_office_file(db: sqlite3.Connection, held: StoredRecord) -> None:
     kind, body = document_of(held.record), held.record.body
     # A mail may have such a file attached.
     if kind and kind.suffixes[0] in (*LAID_OUT, ".eml"):
@@ -131,13 +131,13 @@ def _reread_office_file(db: sqlite3.Connection, held: Held) -> None:
         _mark_unread(db, held, outdated=True)
 
 
-def _reread_transcript(db: sqlite3.Connection, held: Held) -> None:
+def _reread_transcript(db: sqlite3.Connection, held: StoredRecord) -> None:
     body = held.record.body
     if isinstance(body, Item) and ("->" in body.excerpt or "WEBVTT" in body.excerpt):
         _mark_unread(db, held, outdated=True)
 
 
-def _stem_again(db: sqlite3.Connection, held: Held) -> None:
+def _stem_again(db: sqlite3.Connection, held: StoredRecord) -> None:
     if isinstance(body := held.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
         _mark_unread(db, held, outdated=True)
         comments = db.execute(
@@ -148,23 +148,23 @@ def _stem_again(db: sqlite3.Connection, held: Held) -> None:
         db.executemany("INSERT OR IGNORE INTO forgotten_document (doc) VALUES (?)", comments)
 
 
-def _index_documents(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _index_documents(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     add_documents(db, [NewDocument(held.rowid, held.record, held.scope == PUBLIC_SCOPE) for held in batch])
 
 
-def _index_item_parts(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _index_item_parts(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     items = [(held.rowid, body) for held in batch if isinstance(body := held.record.body, Item)]
     for index in (index_links, index_names, index_audience_changes):
         index(db, items)
 
 
-def _put_first_states(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _put_first_states(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     db.executemany("DELETE FROM item_state WHERE record = ?", [(held.rowid,) for held in batch])
     items = [(held.rowid, held.record, body) for held in batch if isinstance(body := held.record.body, Item)]
     put_new_items(db, items)
 
 
-def _index_remark(db: sqlite3.Connection, held: Held) -> None:
+def _index_remark(db: sqlite3.Connection, held: StoredRecord) -> None:
     """Index a remark, or delete it if an earlier program kept it after its retraction."""
     if (retraction := remark_retraction(db, held.record)) is not None:
         db.execute("INSERT OR IGNORE INTO retracted_record VALUES (?, ?)", (held.record.id, retraction))
@@ -174,13 +174,13 @@ def _index_remark(db: sqlite3.Connection, held: Held) -> None:
         add_remark(db, held.rowid, held.record)
 
 
-def _hide_marked(db: sqlite3.Connection, held: Held) -> None:
+def _hide_marked(db: sqlite3.Connection, held: StoredRecord) -> None:
     if is_never_shown(held.record):
         db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (held.rowid,))
         db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
 
 
-def _take_part(db: sqlite3.Connection, held: Held) -> None:
+def _take_part(db: sqlite3.Connection, held: StoredRecord) -> None:
     """Treat recognised words as such that an earlier program took for a comment."""
     _hide_marked(db, held)
     reindex_words(db, held.record)
@@ -191,7 +191,7 @@ def _take_part(db: sqlite3.Connection, held: Held) -> None:
         db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
 
 
-def _index_conversations(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+def _index_conversations(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     """Index the parts of conversations. Earlier programs stored their statuses without effect."""
     _copy_fields(db, batch)
     for held in batch:
@@ -201,7 +201,7 @@ def _index_conversations(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
             db.execute("UPDATE record SET understood = 1 WHERE rowid = ?", (held.rowid,))
 
 
-def _convert_read_marks(db: sqlite3.Connection, _: Sequence[Held]) -> None:
+def _convert_read_marks(db: sqlite3.Connection, _: Sequence[StoredRecord]) -> None:
     marks = db.execute("DELETE FROM setting WHERE key GLOB 'read:*' RETURNING value").fetchall()
     db.executemany(
         "INSERT OR IGNORE INTO read_mark (item, age, position, record)"

@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
-from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.drops import drop_against
@@ -151,7 +151,7 @@ def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | Non
     if record.id == record.item_id:
         # This proves that the item's owner made the retraction.
         owner_has_come(db, record.item_id, record.author)
-    elif record.kind in SAID_KINDS:
+    elif record.kind in ABOUT_OR_RELAYED_KINDS:
         # Remember the id, so that it is not fetched from other peers.
         db.execute("INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)", (record.id, by))
     return Outcome(Status.RETRACTED, by=by)

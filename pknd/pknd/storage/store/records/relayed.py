@@ -21,12 +21,12 @@ from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import remark_retraction, retraction_against
 from pknd.storage.store.social.people import device_block
 
-MOST_PASSED_ON = 100
+MAX_RELAYED_REMARKS = 100
 """Remarks per person and item, including old versions. Each may use 16 KB of the item author's quota at every
 reader, so 1.6 MB in all."""
 _ENVELOPE_BYTES = 512
 """Upper bound of a `relayed` record's overhead."""
-_MOST_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
+_MAX_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
 """Leaves room for one device record. The longest comment has some 10,000 bytes."""
 _REMARKS = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
 
@@ -94,8 +94,8 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
             "circle": circle_of_one(me),
             "me": me,
             "relayed": KIND,
-            "size": _MOST_REMARK_BYTES,
-            "most_passed": MOST_PASSED_ON,
+            "size": _MAX_REMARK_BYTES,
+            "most_passed": MAX_RELAYED_REMARKS,
             "most": most,
         },
     )

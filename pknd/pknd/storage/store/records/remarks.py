@@ -14,13 +14,13 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.control.items import MOST_RATINGS_BY
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.control.items import MAX_RATINGS_BY
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Rating, Record, Tagging
 from pkn_protocol.records.recognised import is_part
 from pkn_protocol.records.referrals import original_of, status_of
-from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import (
@@ -29,7 +29,7 @@ from pknd.storage.store.records.lookup import (
     COLUMNS,
     IN_CIRCLE,
     NO_HIDDEN_LEAD,
-    Held,
+    StoredRecord,
     decoded,
     get_row,
     held_of_row,
@@ -39,7 +39,7 @@ from pknd.storage.store.settings import COPY_NAME, ENCLOSED, OWNER
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
-_SAID = ", ".join(f"'{kind}'" for kind in sorted(SAID_KINDS))
+_SAID = ", ".join(f"'{kind}'" for kind in sorted(ABOUT_OR_RELAYED_KINDS))
 # CROSS fixes the join order. The reverse would read all the author's remarks.
 _REPLACED = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
@@ -147,7 +147,7 @@ def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tu
     return [(rowid, Cid(found), kind) for rowid, found, kind in rows]
 
 
-def edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
+def edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
     """Find the only comment whose first version has an id in a range, also without that version."""
     rows = db.execute(
         "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
@@ -157,14 +157,14 @@ def edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | No
     return get_row(db, rows[0][0]) if len(rows) == 1 else None
 
 
-def current_remark(db: sqlite3.Connection, held: Held) -> Held:
+def current_remark(db: sqlite3.Connection, held: StoredRecord) -> StoredRecord:
     """Return the current version of a remark."""
     named = remarks_named(db, name_of(held.record), held.record.author)
     found = [one for rowid, _, _ in named if (one := get_row(db, rowid)) is not None and one.shown]
     return max(found, key=lambda one: (one.record.time, one.record.id), default=held)
 
 
-def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[Held]:
+def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[StoredRecord]:
     """List all held versions of an author's remarks of a kind on an item, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
@@ -182,18 +182,18 @@ class Remarks:
     sum). `ratings` has the latest (author, value) pairs, newest first.
     """
 
-    comments: tuple[Held, ...]
-    shares: tuple[Held, ...]
-    taggings: tuple[Held, ...]
+    comments: tuple[StoredRecord, ...]
+    shares: tuple[StoredRecord, ...]
+    taggings: tuple[StoredRecord, ...]
     rated: tuple[int, int]
     ratings: tuple[tuple[AuthorId, int], ...]
 
 
 def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = True) -> Remarks:
     """Read the remarks on an item, with or without its `comments`; `now` in ms since 1970."""
-    values = {"item": item, "now": now, "latest": now + MOST_AHEAD_MS}
+    values = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
 
-    def held(kind: str, condition: str = "1") -> tuple[Held, ...]:
+    def held(kind: str, condition: str = "1") -> tuple[StoredRecord, ...]:
         rows = db.execute(
             f"SELECT {COLUMNS} FROM record WHERE item = :item AND kind = '{kind}' AND {REMARKS} AND shown"  # noqa: S608
             f" AND {_TIMELY} AND {condition} ORDER BY time, id",
@@ -208,7 +208,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = 
     count, total = db.execute(f"SELECT count(*), coalesce(sum(value), 0) {near}", values).fetchone()
     ratings = db.execute(
         f"SELECT author, value {near} ORDER BY time DESC, author LIMIT :most",
-        {**values, "most": MOST_RATINGS_BY},
+        {**values, "most": MAX_RATINGS_BY},
     ).fetchall()
     return Remarks(
         held("comment", NO_HIDDEN_LEAD) if comments else (),

@@ -11,8 +11,8 @@ from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
+from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS, open_relayed
 from pkn_protocol.records.relayed import KIND as RELAYED
-from pkn_protocol.records.relayed import SAID_KINDS, open_relayed
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.former_members import waiting_retraction
@@ -41,7 +41,7 @@ def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
     """Find the author's retraction of a remark or of an earlier version."""
     if record.kind == HIDDEN and (about := about_of(record)) is not None:
         return retraction_of(db, about) or retraction_against(db, about, record.author)
-    if record.kind not in SAID_KINDS:
+    if record.kind not in ABOUT_OR_RELAYED_KINDS:
         return None
     ids = (record.id, *record.replaces)
     row = db.execute(

@@ -12,12 +12,12 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get, held_of_row
 
 
 def marked(
     db: sqlite3.Connection, item: Cid, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None
-) -> list[Held]:
+) -> list[StoredRecord]:
     """List the comments on an item that have a mark. With `naming`, only the answers to that request."""
     index, by_author = ("record_mark", "1") if author is None else ("record_marked", "author = ?2")
     rows = db.execute(

@@ -9,7 +9,7 @@ import cbor2
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.pages.state import ItemState, Position, Trash, Wording
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decoded, held_of_row
 
 OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
 """SQL for an item's row, with the record that stands for it."""
@@ -30,7 +30,7 @@ def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
     return None if row is None else row[0] if row[1] is None else _unpacked(row[1]).owner
 
 
-def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
+def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """Return the head that stands for an item, also in the trash. Without one, return its newest version."""
     row = db.execute(f"SELECT {COLUMNS} FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
     return held if row is not None and (held := held_of_row(row)).record.is_item else None

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.floors import is_below_floor
 from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COLUMNS, COPIES, SHARES, Held, held_of_row, versions
+from pknd.storage.store.records.lookup import COLUMNS, COPIES, SHARES, StoredRecord, held_of_row, versions
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER_SQL
@@ -87,7 +87,7 @@ def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> 
     return db.execute(query, (item,)).fetchone() is not None
 
 
-def supplied_records(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def supplied_records(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     query = f"SELECT {COLUMNS} FROM supplied CROSS JOIN record USING (item) WHERE item = ?"  # noqa: S608
     return [held_of_row(row) for row in db.execute(f"{query} AND instr(records, id)", (item,))]
 

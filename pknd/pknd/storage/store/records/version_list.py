@@ -26,7 +26,7 @@ from pknd.storage.store.records.fields import (
 )
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_handles
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, decoded, get, held_of_row
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import insert_rows
 
@@ -49,7 +49,7 @@ def number_of(db: sqlite3.Connection, version: Record) -> int:
 
 def numbered_versions(
     db: sqlite3.Connection, item: Cid, *, before: int | None = None, limit: int | None = None
-) -> list[tuple[int, Held]]:
+) -> list[tuple[int, StoredRecord]]:
     """List an item's versions with their numbers below `before`, the highest first."""
     below, most = (_NO_LIMIT if one is None else min(one, _NO_LIMIT) for one in (before, limit))
     rows = db.execute(
@@ -63,7 +63,7 @@ def numbered_versions(
     return found
 
 
-def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the current versions, and the oldest with each author, name, folder and mention. Newest first."""
     query = f"SELECT {COLUMNS} FROM {distinct_records('?1')} ORDER BY time DESC, id DESC"  # noqa: S608
     return [held_of_row(row) for row in db.execute(query, (item,))]
@@ -104,7 +104,9 @@ def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
     return RecentHistory(lambda cid: _number(db, item, cid), read)
 
 
-def last_by(db: sqlite3.Connection, item: Cid, author: AuthorId, bases: Collection[Cid]) -> list[Held]:
+def last_by(
+    db: sqlite3.Connection, item: Cid, author: AuthorId, bases: Collection[Cid]
+) -> list[StoredRecord]:
     """Find an author's newest versions among some versions and those that they follow."""
     history = recent_history(db, item)
     if set(bases) == set(state_of(db, item).heads):
@@ -128,7 +130,7 @@ def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute(query, (item, DROP)).fetchone() is not None
 
 
-def version_numbers(held: Sequence[Held], item: Cid, late: Collection[Cid] = ()) -> dict[Cid, int]:
+def version_numbers(held: Sequence[StoredRecord], item: Cid, late: Collection[Cid] = ()) -> dict[Cid, int]:
     """Number an item's versions, oldest first, and each behind those that it replaces."""
     # Late versions come last, so that readers who do not see them find no gap.
     ages = {
@@ -143,13 +145,13 @@ def version_numbers(held: Sequence[Held], item: Cid, late: Collection[Cid] = ())
 def list_versions(
     db: sqlite3.Connection,
     item: Cid,
-    held: Sequence[Held],
+    held: Sequence[StoredRecord],
     counting: Collection[Cid],
     current: Collection[Cid],
     late: Collection[Cid],
 ) -> None:
     """Write an item's list from all its versions."""
-    numbers, alike = version_numbers(held, item, late), defaultdict[bytes, list[Held]](list)
+    numbers, alike = version_numbers(held, item, late), defaultdict[bytes, list[StoredRecord]](list)
     for one in held:
         alike[_facts(one.record, one.record.id in counting)].append(one)
     query = "SELECT record, item, number, facts, is_distinct FROM version WHERE item = ?"
@@ -174,7 +176,7 @@ def list_versions(
             index(db, back)
 
 
-def append_version(db: sqlite3.Connection, new: Held) -> None:
+def append_version(db: sqlite3.Connection, new: StoredRecord) -> None:
     """List a counting version that no held one follows."""
     record, item = new.record, new.record.item_id
     is_listed = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
@@ -194,7 +196,7 @@ def append_version(db: sqlite3.Connection, new: Held) -> None:
     insert_rows(db, _INSERT, 5, [(new.rowid, item, number, _facts(record, True), True)])
 
 
-def retire_version(db: sqlite3.Connection, old: Held, current: Collection[Cid]) -> None:
+def retire_version(db: sqlite3.Connection, old: StoredRecord, current: Collection[Cid]) -> None:
     """Take a former head out of the distinct versions, if an earlier one stands for it."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {_LISTED} WHERE version.item = ? AND facts = ? AND is_distinct",  # noqa: S608
@@ -215,7 +217,7 @@ def _number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
     return 0 if row is None else int(row[0] or 0)
 
 
-def _age(version: Held) -> tuple[int, bytes]:
+def _age(version: StoredRecord) -> tuple[int, bytes]:
     return version.record.time, version.record.id
 
 
@@ -228,7 +230,7 @@ def _facts(version: Record, counts: bool) -> bytes:
     return blake2b(ascii(said).encode(), digest_size=_FACTS_BYTES).digest()
 
 
-def _distinct(alike: Sequence[Held], current: Collection[Cid]) -> set[int]:
+def _distinct(alike: Sequence[StoredRecord], current: Collection[Cid]) -> set[int]:
     """Choose among versions with equal facts: the current ones, the oldest, and the first to arrive."""
     rows = [one.rowid for one in alike]
     return {min(rows), min(alike, key=_age).rowid, *(one.rowid for one in alike if one.record.id in current)}

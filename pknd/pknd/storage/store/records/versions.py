@@ -32,7 +32,7 @@ from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.audience_changes import hand_over_files
 from pknd.storage.store.records.late_versions import put_late_versions
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, get, held_of_row
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
 from pknd.storage.store.records.states import state_of
@@ -123,7 +123,7 @@ def add_version(
 
 
 def _advance_by_version(
-    db: sqlite3.Connection, new: Held, near: Collection[AuthorId], text: Sketch | None
+    db: sqlite3.Connection, new: StoredRecord, near: Collection[AuthorId], text: Sketch | None
 ) -> bool:
     """Store the state after a version that no held one follows. Return False if that needs the history."""
     item = new.record.item_id
@@ -188,7 +188,7 @@ def _advance_by_texts(db: sqlite3.Connection, item: Cid, near: Collection[Author
     return state is not None
 
 
-def records_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
+def records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """Read the records that make an item's state. The withheld ones are not understood."""
     query = f"SELECT {COLUMNS}, understood FROM record WHERE item = ? AND kind IN ({STATE_KINDS})"  # noqa: S608
     found = ((held_of_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
@@ -261,13 +261,15 @@ def _has_text(db: sqlite3.Connection, version: Record) -> bool:
     return db.execute(query, (version.id,)).fetchone() is not None
 
 
-def _put(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> None:
+def _put(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
     put_state(db, state, lead)
     if not state.heads or state.is_trashed:
         hand_over_files(db, state.item)
 
 
-def _mark(db: sqlite3.Connection, held: Held, state: ItemState, counts: bool, text: Sketch | None) -> None:
+def _mark(
+    db: sqlite3.Connection, held: StoredRecord, state: ItemState, counts: bool, text: Sketch | None
+) -> None:
     is_head = held.record.id in state.heads and not state.is_trashed
     if (is_head, counts) != (held.head, held.shown):
         db.execute("UPDATE record SET head = ?, shown = ? WHERE rowid = ?", (is_head, counts, held.rowid))

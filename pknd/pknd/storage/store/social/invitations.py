@@ -12,7 +12,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.settings import ACCEPTED_OFFER, ASKS_TEAM, TEAM_OF_TWO
 
-_MOST_TOLD = 10
+_MAX_LISTED_JOINS = 10
 
 
 @value_class
@@ -84,7 +84,7 @@ def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
     """List the invitations by which a person joined after a time (ms), the latest first."""
     told = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
     query = f"SELECT {_COLUMNS} FROM invitation WHERE {told} ORDER BY joined DESC LIMIT ?"  # noqa: S608
-    return [_saved(row) for row in db.execute(query, (after, _MOST_TOLD))]
+    return [_saved(row) for row in db.execute(query, (after, _MAX_LISTED_JOINS))]
 
 
 def note_circle(db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None) -> None:

@@ -8,7 +8,7 @@ from dataclasses import astuple, fields, replace
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.storage.store.settings import MAILBOX_FINDINGS, UNREAD_WORK
+from pknd.storage.store.settings import MAILBOX_STATUS, UNREAD_WORK
 
 
 @value_class
@@ -57,7 +57,7 @@ def save_mailbox(db: sqlite3.Connection, saved: SavedMailbox) -> SavedMailbox:
 def remove_mailbox(db: sqlite3.Connection, number: int) -> None:
     db.execute("DELETE FROM mailbox WHERE number = ?", (number,))
     UNREAD_WORK.of(number).remove(db)
-    MAILBOX_FINDINGS.of(number).remove(db)
+    MAILBOX_STATUS.of(number).remove(db)
 
 
 def saved_entries(db: sqlite3.Connection, mailbox: int) -> Iterator[tuple[str, bytes]]:

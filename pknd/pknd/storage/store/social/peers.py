@@ -9,9 +9,9 @@ from collections.abc import Callable
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 
-MOST_ADDRESSES = 8
+MAX_ADDRESSES = 8
 """Addresses at which a peer was met, the latest first. Others are told the first of them."""
-MOST_PEERS = 10_000
+MAX_PEERS = 10_000
 SavedBook = dict[str, tuple[str, int | None]]
 """The origin and the last success of each address."""
 
@@ -40,7 +40,7 @@ _COLUMNS = (
 
 
 def peers(db: sqlite3.Connection) -> list[PeerRow]:
-    rows = db.execute(f"SELECT {_COLUMNS} FROM peer ORDER BY last_seen DESC LIMIT {MOST_PEERS}")  # noqa: S608
+    rows = db.execute(f"SELECT {_COLUMNS} FROM peer ORDER BY last_seen DESC LIMIT {MAX_PEERS}")  # noqa: S608
     return [_row(row) for row in rows]
 
 
@@ -63,7 +63,7 @@ def met(
     known = get_peer(db, device)
     addresses = list(known.addresses) if known is not None else []
     if address is not None:
-        addresses = [address, *(a for a in addresses if a != address)][:MOST_ADDRESSES]
+        addresses = [address, *(a for a in addresses if a != address)][:MAX_ADDRESSES]
     db.execute(
         "INSERT INTO peer (device, author, addresses, found, last_seen, version)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
@@ -101,7 +101,7 @@ def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, addr
         db.execute(
             "INSERT INTO peer (device, author, addresses, found) VALUES (?1, ?2, ?3, ?4)"
             " ON CONFLICT (device) DO UPDATE SET addresses = ?3",
-            (device, author, json.dumps([*addresses[: MOST_ADDRESSES - 1], address]), str(found)),
+            (device, author, json.dumps([*addresses[: MAX_ADDRESSES - 1], address]), str(found)),
         )
 
 
@@ -163,7 +163,7 @@ def refused_devices(db: sqlite3.Connection, *, now: int) -> dict[DeviceId, int]:
 
 def _forget_strangers(db: sqlite3.Connection) -> None:
     # Keys are free to make, so evict the least recently seen strangers.
-    surplus = db.execute("SELECT count(*) FROM peer").fetchone()[0] - MOST_PEERS
+    surplus = db.execute("SELECT count(*) FROM peer").fetchone()[0] - MAX_PEERS
     if surplus > 0:
         db.execute(
             "DELETE FROM peer WHERE device IN (SELECT device FROM peer"

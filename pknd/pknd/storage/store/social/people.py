@@ -6,7 +6,7 @@ import math
 import sqlite3
 from collections.abc import Mapping
 
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
@@ -101,7 +101,7 @@ def read_claims(
         claims = earlier.get(author)
         if claims is None or claims.stamp != stamp or not claims.since <= now < claims.until:
             given = [held.record for held in of_kind(db, "vouch", author)]
-            turns = [turn for vouch in given for turn in (vouch.time - MOST_AHEAD_MS, vouch.expires or 0)]
+            turns = [turn for vouch in given for turn in (vouch.time - MAX_AHEAD_MS, vouch.expires or 0)]
             claims = Claims(
                 stamp,
                 max((turn for turn in turns if turn <= now), default=-math.inf),

@@ -30,7 +30,7 @@ from pknd.storage.store.social.people import holder_of_petname, set_opinion
 
 _CIRCLE = "trusted"
 _MARK_BYTES = 8
-_MOST_READ = 64
+_MAX_RECORDS_READ = 64
 """Only the newest recovery records are read, since they repeat older keys and opinions."""
 _SERIES_RECORDS = 32
 """Records per series. With the growing wait between records, this limits a loop of trust changes to one an
@@ -150,7 +150,7 @@ def put_back_state(
         record
         for record in own_recovery_records(db, me)
         if record.by != keys[0].public or record.time <= back.began
-    ][:_MOST_READ]
+    ][:_MAX_RECORDS_READ]
     marks = {cid_digest(record.id)[:_MARK_BYTES] for record in records}
     read = STATES_READ.get(db) or b""
     if marks <= {read[at : at + _MARK_BYTES] for at in range(0, len(read), _MARK_BYTES)}:
@@ -208,7 +208,7 @@ def _take_states_of_devices(
     read: set[bytes] = set()
     # After a recovery by words there is no better source of trust than the lost devices.
     has_nothing = back is not None and not back.applied and len(keys) > 1
-    for (_, by), group in groupby(records[:_MOST_READ], key=lambda one: (one.time, one.by)):
+    for (_, by), group in groupby(records[:_MAX_RECORDS_READ], key=lambda one: (one.time, one.by)):
         parts = [state for one in group if by not in read and (state := _opened(one, keys)) is not None]
         if parts and len({one.part for one in parts}) == parts[0].parts:
             read.add(by)

@@ -19,7 +19,7 @@ from pknd.storage.store.settings import CONTINUED
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
 
-class _Snapshot(NamedTuple):
+class _TeamSnapshot(NamedTuple):
     """A team as read from so many `rows`, of which the last has this number and stamp."""
 
     rows: int
@@ -59,7 +59,7 @@ def team_from(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
     if first is None:
         return None
     snapshots = _snapshots(first[0])
-    empty = _Snapshot(0, 0, 0, Team(ChangeLog(circle, root), {}))
+    empty = _TeamSnapshot(0, 0, 0, Team(ChangeLog(circle, root), {}))
     base = next((one for one in tuple(snapshots) if _still_holds(db, one)), empty)
     rows = db.execute(
         "SELECT rowid, stamp, id, block FROM circle_change"
@@ -79,7 +79,7 @@ def team_from(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
     if not rows and team == base.team:
         return base.team
     rowid, stamp = rows[-1][:2] if rows else (base.rowid, base.stamp)
-    snapshots.appendleft(_Snapshot(base.rows + len(rows), rowid, stamp, team))
+    snapshots.appendleft(_TeamSnapshot(base.rows + len(rows), rowid, stamp, team))
     return team
 
 
@@ -163,12 +163,12 @@ def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
 
 
 @lru_cache(maxsize=512)
-def _snapshots(first_stamp: int) -> deque[_Snapshot]:
+def _snapshots(first_stamp: int) -> deque[_TeamSnapshot]:
     """Hold the last states of one circle in one database. A reader may be behind the writer."""
     return deque(maxlen=3)
 
 
-def _still_holds(db: sqlite3.Connection, snapshot: _Snapshot) -> bool:
+def _still_holds(db: sqlite3.Connection, snapshot: _TeamSnapshot) -> bool:
     row = db.execute(
         "SELECT count(*), (SELECT stamp FROM circle_change WHERE rowid = ?2) FROM circle_change"
         " WHERE circle = ?1 AND root = ?3 AND rowid <= ?2",

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import MARK as WORDS
 from pkn_protocol.values import value_class
-from pknd.formats.media.feed_facts import MOST_ENTRIES
+from pknd.formats.media.feed_facts import MAX_ENTRIES
 from pknd.storage.store.records.lookup import OWN_DATE, Filter, filter_clauses
 from pknd.storage.store.rows import parts, select_in
 from pknd.storage.store.settings import OWNER_SQL
@@ -50,7 +50,7 @@ _IS_ARCHIVED = (
     " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
     " (SELECT 1 FROM feed_entry AS other LEFT JOIN record AS new ON new.id = other.record"
     "  WHERE other.feed = own.feed AND coalesce(new.dated, other.written) > old.dated"
-    f"  LIMIT 1 OFFSET {MOST_ENTRIES - 1})"
+    f"  LIMIT 1 OFFSET {MAX_ENTRIES - 1})"
 )
 """SQL for an episode that is older than the subscription, and not among its show's newest.
 

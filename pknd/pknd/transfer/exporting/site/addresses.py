@@ -13,7 +13,7 @@ from pknd.transfer.exporting.layout import Exported
 
 SEARCH_INDEX = "search-index.js"
 """Every site has this file, which tells its folder from that of another export."""
-_MOST_CHARS = 56
+_MAX_SLUG_CHARS = 56
 """With four bytes each, a number and an ending, this fits a file name."""
 _SHOWN = ("image/", "audio/", "video/", "application/pdf")
 
@@ -28,7 +28,7 @@ class Slugs:
     def take(self, title: str) -> str:
         folded = unicodedata.normalize("NFKC", title.casefold()).lower()
         letters = "".join(char if unicodedata.category(char)[0] in "LMN" else " " for char in folded)
-        plain = slug = "-".join(letters.split())[:_MOST_CHARS].rstrip("-") or "item"
+        plain = slug = "-".join(letters.split())[:_MAX_SLUG_CHARS].rstrip("-") or "item"
         while not self.keep(slug):
             slug = f"{plain}-{next(self._numbers.setdefault(plain, count(2)))}"
         return slug

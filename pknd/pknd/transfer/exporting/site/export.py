@@ -54,7 +54,7 @@ from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import CoWritten, Exported, chosen, described
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
 from pknd.transfer.exporting.site.contents import Chapter, contents_of
-from pknd.transfer.exporting.site.web_pages import Attachment, Entry, WebPages
+from pknd.transfer.exporting.site.web_pages import Attachment, SiteEntry, WebPages
 
 FEED = "feed.xml"
 FEED_ENTRIES = 50
@@ -78,9 +78,9 @@ class SiteExport:
         self._title = request.title or view.names.get(view.me) or "Notes"
         self._absent = MissingContents(env, contents, timeout_s=request.timeout_ms / 1000)
         self._items: dict[Cid, tuple[Exported, Item]] = {}
-        self._entries: dict[Cid, Entry] = {}
+        self._entries: dict[Cid, SiteEntry] = {}
         """Newest first."""
-        self._backlinks: dict[Cid, list[Entry]] = {}
+        self._backlinks: dict[Cid, list[SiteEntry]] = {}
         self._feed: list[AtomEntry] = []
         self._left_out: list[FileNote] = []
 
@@ -150,7 +150,7 @@ class SiteExport:
         pages = {cid: Chapter(entry.title, entry.path) for cid, entry in listed.items()}
         return WebPages(self._title, list(listed.values()), contents_of(db, owners, pages, now=now))
 
-    def _entry(self, one: Exported, item: Item, date: int) -> Entry:
+    def _entry(self, one: Exported, item: Item, date: int) -> SiteEntry:
         file = None
         if one.size is not None and (one.size > SHOWN_TEXT_BYTES or not one.media_type.startswith("text/")):
             path = file_path(one, own=one.author == self._view.me)
@@ -158,7 +158,7 @@ class SiteExport:
         # The name that a person chose. The user's own name for them is private.
         author = self._view.names.get(one.owner, "")
         url = item.url if item.url and WEB.match(item.url) else None
-        return Entry(one.path, one.title, author, date, item.excerpt, one.tags, item.lang, url, file)
+        return SiteEntry(one.path, one.title, author, date, item.excerpt, one.tags, item.lang, url, file)
 
     def _is_listed(self, cid: Cid) -> bool:
         """A picture that a text shows is no entry of lists."""

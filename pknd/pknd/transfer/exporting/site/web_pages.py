@@ -30,7 +30,7 @@ class Attachment:
 
 
 @dataclass(slots=True)
-class Entry:
+class SiteEntry:
     """An item as the site shows it. `date` in ms since 1970; `words` are the different ones of its text."""
 
     path: str
@@ -48,12 +48,12 @@ class Entry:
 class WebPages:
     """Templates for one site. Links are relative, so it works below any address and from the disk."""
 
-    def __init__(self, title: str, entries: Sequence[Entry], contents: Sequence[Chapter] = ()) -> None:
+    def __init__(self, title: str, entries: Sequence[SiteEntry], contents: Sequence[Chapter] = ()) -> None:
         self._entries = entries
         pages = list(pages_in(contents))
         self._next = {one.path: other for one, other in pairwise(pages)}
         self._previous = {other.path: one for one, other in pairwise(pages)}
-        self._by_tag: dict[str, list[Entry]] = {}
+        self._by_tag: dict[str, list[SiteEntry]] = {}
         for entry in entries:
             for tag in entry.tags:
                 self._by_tag.setdefault(tag, []).append(entry)
@@ -69,7 +69,7 @@ class WebPages:
         self._templates.globals.update(site=title, tags=self._tags, contents=contents)
         self._templates.filters.update(day=_day, size=amounts.size)
 
-    def item(self, entry: Entry, text: str, backlinks: Sequence[Entry]) -> bytes:
+    def item(self, entry: SiteEntry, text: str, backlinks: Sequence[SiteEntry]) -> bytes:
         around = {"previous": self._previous.get(entry.path), "next": self._next.get(entry.path)}
         return self._render(
             "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks, **around
@@ -91,7 +91,7 @@ class WebPages:
         yield "search.js", (static / "search.js").read_bytes()
         yield "style.css", (static / "style.css").read_bytes() + text_style()
 
-    def _lists(self, stem: str, title: str, entries: Sequence[Entry]) -> Iterator[tuple[str, bytes]]:
+    def _lists(self, stem: str, title: str, entries: Sequence[SiteEntry]) -> Iterator[tuple[str, bytes]]:
         parts = [entries[at : at + ENTRIES_PER_LIST] for at in range(0, len(entries) or 1, ENTRIES_PER_LIST)]
         paths = ["", f"{stem}.html", *(f"{stem}.{number}.html" for number in range(2, len(parts) + 1)), ""]
         for at, part in enumerate(parts):

@@ -46,8 +46,8 @@ def searching(db):
 
     def found(words):
         wanted = Filter(now=NOW)
-        understood = matcher.interpret(words, wanted, 100, as_typed=True)
-        return {hit.held.record.id for hit in matcher.match(understood, wanted, 100).hits}
+        parsed_query = matcher.interpret(words, wanted, 100, as_typed=True)
+        return {hit.held.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
 
     return found
 

@@ -9,7 +9,7 @@ import pytest
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.search.comments import MOST_BROUGHT_UP
+from pkn_protocol.search.comments import MAX_ITEMS_FROM_COMMENTS
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.comments import with_commented
 from pknd.finding.search.matching.local import local_query, statistics_of
@@ -142,10 +142,10 @@ def test_an_edited_comment_is_found_by_its_new_words(
 def test_a_crowd_that_writes_below_everything_brings_up_nothing(
     db: sqlite3.Connection, anna: Person, bruno: Person
 ) -> None:
-    items = [stored(db, anna.note(f"Item {number}")) for number in range(MOST_BROUGHT_UP + 1)]
+    items = [stored(db, anna.note(f"Item {number}")) for number in range(MAX_ITEMS_FROM_COMMENTS + 1)]
     for item in items[1:]:
         comment(db, bruno, item, "Turbulent")
-    assert len(found(db, "turbulent", {anna: 1, bruno: 1})) == MOST_BROUGHT_UP
+    assert len(found(db, "turbulent", {anna: 1, bruno: 1})) == MAX_ITEMS_FROM_COMMENTS
     comment(db, bruno, items[0], "Turbulent")
     assert found(db, "turbulent", {anna: 1, bruno: 1}) == {}
     comment(db, ME, items[0], "Turbulent")

@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.full_texts import MOST_READ, MOST_TEXT_BYTES, scored_by_texts
+from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, scored_by_texts
 from pknd.finding.search.matching.local import local_query, statistics_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
@@ -101,7 +101,7 @@ def test_a_text_of_words_that_occur_once_or_twice_scores_as_its_sketch(
 def test_what_is_too_long_or_of_somebody_who_is_not_believed_keeps_the_score_of_its_summary(
     db: sqlite3.Connection, anna: Person
 ) -> None:
-    long = "wing " * (MOST_TEXT_BYTES // 5 + 1)
+    long = "wing " * (MAX_TEXT_BYTES // 5 + 1)
     short = "wing " * 30
     held = {}
     for text in (long, short):
@@ -117,10 +117,10 @@ def test_what_is_too_long_or_of_somebody_who_is_not_believed_keeps_the_score_of_
 
 def test_only_the_first_are_read(db: sqlite3.Connection, anna: Person) -> None:
     held = {}
-    for number in range(MOST_READ + 20):
+    for number in range(MAX_RESCORED_HITS + 20):
         text = "wing " * 30 + f"number {number}"
         record = written(anna, f"Note {number}", text)
         ingest(db, record, now=NOW)
         held[record.id] = text
     before, after = scores(db, "wing", held)
-    assert sum(before[cid] != after[cid] for cid in before) == MOST_READ
+    assert sum(before[cid] != after[cid] for cid in before) == MAX_RESCORED_HITS

@@ -221,7 +221,7 @@ def wings(db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person) -
 def test_more_ratings_than_a_query_goes_through_are_gone_through_once(
     db: sqlite3.Connection, wings: list[Record], anna: Person, bruno: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.finding.search.matching.ratings._MOST_LISTED", 20)
+    monkeypatch.setattr("pknd.finding.search.matching.ratings._MAX_SCANNED_RATINGS", 20)
     near = {anna: 1, bruno: 1, **dict.fromkeys(CROWD, 1)}
 
     def listed() -> int:

@@ -91,7 +91,7 @@ def test_homes_that_differ_only_in_unreadable_notes_answer_alike(few, drawn):
     with TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
         patch.setattr(restricted, "_FEW_DOCUMENTS", few)
         # So that a hidden word could take the place of a readable one.
-        patch.setattr(vocabulary, "MOST_WORDS", 1)
+        patch.setattr(vocabulary, "MAX_COMPLETIONS", 1)
         alone = answers(Path(folder, "alone.db"), [pair for pair in written if is_open(pair[0])])
         assert alone["wing"]
         assert answers(Path(folder, "mixed.db"), written) == alone

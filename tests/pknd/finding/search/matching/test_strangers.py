@@ -8,7 +8,7 @@ import pytest
 
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import statistics_of
-from pknd.finding.search.matching.strangers import LEAST_NEAR, Strangers
+from pknd.finding.search.matching.strangers import MIN_NEAR_ITEMS, Strangers
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import ingest
@@ -19,10 +19,10 @@ from tests.support.people import NOW, Person
 def test_how_many_have_a_word_is_counted_once_until_something_changes(
     db: sqlite3.Connection, anna: Person, bruno: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(recent, "MOST_POSTINGS", 1)
+    monkeypatch.setattr(recent, "MAX_POSTINGS", 1)
     anna.join(db)
     bruno.join(db)
-    for number in range(LEAST_NEAR):
+    for number in range(MIN_NEAR_ITEMS):
         ingest(db, anna.note("Drag", time=NOW + number), now=NOW)
         ingest(db, bruno.note("Drag and lift", time=NOW + number), now=NOW)
     strangers, near, query = Strangers(), frozenset({anna.author}), parse_query("drag lift", {"en"})
@@ -32,16 +32,16 @@ def test_how_many_have_a_word_is_counted_once_until_something_changes(
         figures = statistics_of(db, query, index, strangers.left_out(db, near))
         return figures.frequencies, index.read
 
-    assert counted() == ((LEAST_NEAR, 0), 3 * LEAST_NEAR)
-    assert counted() == ((LEAST_NEAR, 0), 0)
-    ingest(db, anna.note("Lift", time=NOW + LEAST_NEAR), now=NOW)
-    assert counted()[0] == (LEAST_NEAR, 1)
+    assert counted() == ((MIN_NEAR_ITEMS, 0), 3 * MIN_NEAR_ITEMS)
+    assert counted() == ((MIN_NEAR_ITEMS, 0), 0)
+    ingest(db, anna.note("Lift", time=NOW + MIN_NEAR_ITEMS), now=NOW)
+    assert counted()[0] == (MIN_NEAR_ITEMS, 1)
 
 
 def test_an_edit_of_the_same_length_counts(db: sqlite3.Connection, anna: Person, bruno: Person) -> None:
     for person in (anna, bruno):
         person.join(db)
-    notes = [anna.note("Drag", time=NOW + number) for number in range(LEAST_NEAR)]
+    notes = [anna.note("Drag", time=NOW + number) for number in range(MIN_NEAR_ITEMS)]
     other = bruno.note("Lift", time=NOW)
     for note in (*notes, other):
         ingest(db, note, now=NOW)
@@ -51,20 +51,20 @@ def test_an_edit_of_the_same_length_counts(db: sqlite3.Connection, anna: Person,
         query = parse_query(words, {"en"})
         return statistics_of(db, query, left_out=strangers.left_out(db, near)).frequencies
 
-    assert counted("drag lift") == (LEAST_NEAR, 0)
+    assert counted("drag lift") == (MIN_NEAR_ITEMS, 0)
     first = notes[0]
     ingest(db, anna.note("Lift", time=NOW + 99, item=first.id, replaces=(first.id,)), now=NOW)
-    assert counted("drag lift") == (LEAST_NEAR - 1, 1)
+    assert counted("drag lift") == (MIN_NEAR_ITEMS - 1, 1)
     # A stranger's document in the place of another is left out as that was.
     ingest(db, bruno.note("Drag", time=NOW + 99, item=other.id, replaces=(other.id,)), now=NOW)
-    assert counted("drag lift") == (LEAST_NEAR - 1, 1)
+    assert counted("drag lift") == (MIN_NEAR_ITEMS - 1, 1)
 
 
 @pytest.mark.slow
 def test_what_is_withheld_has_no_part_in_figures(db: sqlite3.Connection, anna: Person, bruno: Person) -> None:
     for person in (anna, bruno):
         person.join(db)
-    for number in range(LEAST_NEAR):
+    for number in range(MIN_NEAR_ITEMS):
         ingest(db, anna.note("Drag", time=NOW + number), now=NOW)
     lies = frozenset(
         ingest(db, bruno.note("Drag of a wing", time=NOW + number), now=NOW).rowid for number in range(9)
@@ -75,6 +75,6 @@ def test_what_is_withheld_has_no_part_in_figures(db: sqlite3.Connection, anna: P
         figures = statistics_of(db, query, left_out=strangers.left_out(db, near, withheld))
         return figures.documents, figures.mean_length, figures.frequencies
 
-    assert counted(frozenset())[::2] == (LEAST_NEAR + 9, (LEAST_NEAR + 9,))
-    assert counted(lies) == (LEAST_NEAR, 1.0, (LEAST_NEAR,))
-    assert counted(frozenset())[::2] == (LEAST_NEAR + 9, (LEAST_NEAR + 9,))
+    assert counted(frozenset())[::2] == (MIN_NEAR_ITEMS + 9, (MIN_NEAR_ITEMS + 9,))
+    assert counted(lies) == (MIN_NEAR_ITEMS, 1.0, (MIN_NEAR_ITEMS,))
+    assert counted(frozenset())[::2] == (MIN_NEAR_ITEMS + 9, (MIN_NEAR_ITEMS + 9,))

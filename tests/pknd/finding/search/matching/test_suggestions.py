@@ -13,12 +13,12 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.understanding import suggestions, unknown_words
+from pknd.finding.search.matching.query_parsing import suggestions, unknown_words
 from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 from pknd.storage.store.social.people import set_opinion
 from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
@@ -79,7 +79,7 @@ def test_a_word_that_only_a_text_has_is_seen_there(db: sqlite3.Connection, anna:
     words = ("latral",)
     assert suggested(db, words, ("en",), lambda _db, _held: None) == ()
 
-    def text(_db: sqlite3.Connection, _held: Held) -> str:
+    def text(_db: sqlite3.Connection, _held: StoredRecord) -> str:
         return "about lateral drift"
 
     [found] = suggested(db, words, ("en",), text)

@@ -16,7 +16,7 @@ from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
 from pknd.finding.search.matching.full_texts import scored_by_texts
 from pknd.finding.search.matching.local import local_query, statistics_of
 from pknd.finding.search.matching.texts import TextOf
-from pknd.finding.search.matching.unread_documents import Unread, apply, changes_of
+from pknd.finding.search.matching.unread_documents import PendingDocument, apply, changes_of
 from pknd.finding.search.presenting.item_passages import passage_of
 from pknd.formats.capture.syntax.marks import seen_words
 from pknd.storage.store.contents.blocks import set_complete
@@ -85,7 +85,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         set_complete(db, rowid)
         add_document(db, rowid, record, public=True, text=text_stems(record.body, text, seen_words))
         held[record.id] = text
-        unread.append(Unread(rowid, record, True, True, True, False, text))
+        unread.append(PendingDocument(rowid, record, True, True, True, False, text))
 
     def answer(words: str, for_scores: TextOf) -> list[object]:
         query = parse_query(words, {"en"})

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.search.documents import text_stems
-from pknd.finding.search.matching.unread_documents import Unread, apply, changes_of, unread
+from pknd.finding.search.matching.unread_documents import PendingDocument, apply, changes_of, unread
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
@@ -41,7 +41,7 @@ def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:
 def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch, most_recent: int
 ) -> None:
-    monkeypatch.setattr(recent, "MOST_POSTINGS", most_recent)
+    monkeypatch.setattr(recent, "MAX_POSTINGS", most_recent)
     anna.join(db)
     chance = random.Random(1)
     texts = [(" ".join(chance.choices(WORDS, k=chance.randrange(1, 30))), "text/markdown") for _ in range(20)]
@@ -62,7 +62,7 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     for rowid, *_ in documents:
         set_complete(db, rowid)
     changes = changes_of(
-        [Unread(rowid, record, True, False, True, False, text) for rowid, record, text in documents]
+        [PendingDocument(rowid, record, True, False, True, False, text) for rowid, record, text in documents]
     )
     apply(db, changes)
     assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
@@ -79,16 +79,16 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     rowid = ingest(db, record, now=NOW).rowid
     before = held(db)
     set_complete(db, rowid)
-    apply(db, changes_of([Unread(rowid, record, True, False, True, False, PAGE)]))
+    apply(db, changes_of([PendingDocument(rowid, record, True, False, True, False, PAGE)]))
     read = held(db)
     assert read != before
     # Its blocks made room for others: it is found by its summary again.
     drop_payload(db, rowid)
-    apply(db, changes_of([Unread(rowid, record, True, True, False, False, None)]))
+    apply(db, changes_of([PendingDocument(rowid, record, True, True, False, False, None)]))
     assert held(db) == before
     assert db.execute("SELECT * FROM term_vector").fetchall() == []
     set_complete(db, rowid)
-    [late] = changes_of([Unread(rowid, record, True, False, True, False, PAGE)])
+    [late] = changes_of([PendingDocument(rowid, record, True, False, True, False, PAGE)])
     remove_records(db, [rowid])
     # It was read before it was taken back, and comes to be written after that.
     apply(db, [late])

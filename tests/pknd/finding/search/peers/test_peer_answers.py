@@ -14,11 +14,11 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import ANALYSER, analyse
-from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, length_code, length_of_code
-from pknd.finding.search.matching.understanding import Understood
+from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_code, length_of_code
+from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.peers.peer_answers import PeerAnswers
 from pknd.finding.search.peers.peer_query import PeerHit
-from pknd.finding.search.presenting.results import Findings
+from pknd.finding.search.presenting.results import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -34,7 +34,7 @@ ANSWERS = 200
 def answers() -> list[PeerHit]:
     """As many as a peer may send, with the longest sketches that there are."""
     words = set(analyse("boundary", "en"))
-    stems = sorted({*random.Random(1).sample(range(1 << 24), MOST_STEMS - len(words)), *words})
+    stems = sorted({*random.Random(1).sample(range(1 << 24), MAX_STEMS - len(words)), *words})
     sketch = encode_sketch(Sketch(ANALYSER, length_of_code(length_code(6000)), dict.fromkeys(stems, 1)))
     payload = Payload("text/plain", 9, raw_cid(b"Some text"))
     anna = Person("anna")
@@ -50,7 +50,7 @@ async def test_while_many_answers_are_scored_others_are_served(env: Environment)
     incoming = PeerAnswers(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
-    state = Findings(query, figures, None, Filter(now=NOW), Understood(query))
+    state = QueryState(query, figures, None, Filter(now=NOW), ParsedQuery(query))
     found = answers()
     scoring = asyncio.create_task(incoming.scored(state, found, found[0].record.author))
     began = turn = time.perf_counter()

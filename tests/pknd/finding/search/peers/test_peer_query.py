@@ -32,7 +32,7 @@ class Talker:
         self.party.answer = self._answer
         self.fetched: list[int] = []
         self.parts = 0
-        self._records = {record.id: record for record in map(self._record, range(3 * m.MOST_HITS))}
+        self._records = {record.id: record for record in map(self._record, range(3 * m.MAX_HITS))}
 
     def _record(self, number: int) -> Record:
         key, item = self.party.device_key, Item(f"Keel {number}")
@@ -49,7 +49,7 @@ class Talker:
         ids = list(self._records)
         for part in range(3):
             self.parts += 1
-            ours = ids[part * m.MOST_HITS :][: m.MOST_HITS]
+            ours = ids[part * m.MAX_HITS :][: m.MAX_HITS]
             yield m.Answers(tuple(m.AnswerHit(cid, 1, "p" * 100, (), False) for cid in ours), 1, more=True)
 
 

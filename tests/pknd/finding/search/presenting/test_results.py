@@ -10,21 +10,21 @@ from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.understanding import Understood
-from pknd.finding.search.presenting.results import Findings, Presenter
+from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.presenting.results import Presenter, QueryState
 from pknd.library.reading.summaries import Holders
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter, StoredRecord
 from tests.support.people import NOW, Person
 
 
-def findings(text: str, people: list[Person], confirmed: set[int]) -> Findings:
+def findings(text: str, people: list[Person], confirmed: set[int]) -> QueryState:
     """One note of each, the first the best."""
     query = parse_query(text, {"en"})
     figures = Statistics(1, 1.0, (1,) * len(query.terms))
-    found = Findings(query, figures, None, Filter(now=NOW), Understood(query))
+    found = QueryState(query, figures, None, Filter(now=NOW), ParsedQuery(query))
     for place, person in enumerate(people):
-        held = Held(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
+        held = StoredRecord(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)
         found.enter(held, rank, None, confirmed=place in confirmed)
     return found
@@ -50,7 +50,7 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 ) -> None:
     found, read = findings("wing", [anna, bruno, chiara], set()), []
 
-    def text_of(_db: sqlite3.Connection, held: Held) -> str:
+    def text_of(_db: sqlite3.Connection, held: StoredRecord) -> str:
         read.append(held.record.author)
         return "A wing lifts."
 

@@ -36,8 +36,8 @@ Held = dict[int, tuple[dict[int, int], bool]]
 @pytest.fixture
 def small(monkeypatch: pytest.MonkeyPatch) -> None:
     """Limits at which a few hundred documents fill several runs and merges take many steps."""
-    monkeypatch.setattr(recent, "MOST_POSTINGS", 120)
-    monkeypatch.setattr(recent, "MOST_ROWS", 5)
+    monkeypatch.setattr(recent, "MAX_POSTINGS", 120)
+    monkeypatch.setattr(recent, "MAX_SMALL_ROWS", 5)
     monkeypatch.setattr(runs, "CHUNK_POSTINGS", 16)
     monkeypatch.setattr(runs, "STEP_POSTINGS", 60)
 

@@ -109,7 +109,7 @@ def test_what_is_excluded_is_not_found_by_its_name(
 def test_a_word_whose_number_stands_for_a_name_too_is_neither_more_nor_less(
     db: sqlite3.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(recent, "MOST_POSTINGS", 4)
+    monkeypatch.setattr(recent, "MAX_POSTINGS", 4)
     wing, other = 7, name_of(7)
     for first in (0, 10):
         # Texts that have a word of the number under which it is kept what is called by the wing.

@@ -142,7 +142,7 @@ def test_the_order_is_that_of_all_scores_however_it_is_planned(
         (scores, "_GROWTH", 2),
         (lists, "BLOCK_POSTINGS", 4),
         (lists, "_LOOKS", 1),
-        (recent, "MOST_POSTINGS", 700),
+        (recent, "MAX_POSTINGS", 700),
     ):
         monkeypatch.setattr(module, name, value)
     chance = random.Random(seed)

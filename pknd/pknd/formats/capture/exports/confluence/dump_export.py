@@ -10,26 +10,26 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from zipfile import ZipFile, ZipInfo
 
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.elements import add, become
 from pknd.formats.capture.exports.confluence.entities import OTHER, Entities, Fields
 from pknd.formats.capture.exports.confluence.links import Targets, note_anchors
 from pknd.formats.capture.exports.confluence.space import (
-    MOST_PAGE_BYTES,
-    MOST_TAGS,
+    MAX_PAGE_BYTES,
+    MAX_TAGS,
     TITLE_CHARS,
     Attachment,
-    Page,
+    ConfluencePage,
     arrange,
 )
 from pknd.formats.capture.exports.confluence.storage import StorageConverter, fill_contents, parsed_storage
 from pknd.formats.capture.exports.confluence.tables import Tables
 from pknd.formats.capture.exports.confluence.writing import PageWriter
-from pknd.formats.capture.exports.unfolding import STRAYS, Unfolding
+from pknd.formats.capture.exports.conversion import STRAYS, ConversionOutput
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import head_of, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.html_markdown import Element
 
@@ -91,7 +91,7 @@ _DUMPS = (".xml", ".csv", ".csv.gz")
 _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
-def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Confluence XML export's pages and attachments as files. Yield the count of pages so far."""
     with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
         entities, dump = Entities(spool, out), _dump_in(archive, out.name)
@@ -101,7 +101,7 @@ def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
         yield from _write(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
 
 
-def unfold_csv(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Confluence CSV export's pages and attachments as files. Yield the count of pages so far."""
     with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
         entities, files = Entities(spool, out), visible_files(archive)
@@ -116,7 +116,7 @@ def unfold_csv(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _write(
-    archive: ZipFile, files: list[ZipInfo], top: str, entities: Entities, out: Unfolding
+    archive: ZipFile, files: list[ZipInfo], top: str, entities: Entities, out: ConversionOutput
 ) -> Iterator[int]:
     site = _Site(entities, out)
     site.attach(files, top)
@@ -140,7 +140,7 @@ def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
 class _Site:
     """Confluence pages built from the objects of a dump, sorted by their position among siblings."""
 
-    def __init__(self, entities: Entities, out: Unfolding) -> None:
+    def __init__(self, entities: Entities, out: ConversionOutput) -> None:
         self._entities, self._out, of = entities, out, entities.of
         self._fields = of[OTHER] | of["Page"] | of["Folder"] | of["BlogPost"]
         self._parents = {
@@ -204,7 +204,7 @@ class _Site:
 
         return said(number, draft) != said(draft["of"], self._fields.get(draft["of"], {}))
 
-    def _pages(self) -> Iterator[Page]:
+    def _pages(self) -> Iterator[ConfluencePage]:
         spaces, omissions = self._entities.of["Space"], self._out.omissions
         has_several = len({one["space"] for one in self._fields.values() if "space" in one}) > 1
         parents = set(self._parents.values())
@@ -219,7 +219,7 @@ class _Site:
                     continue
             if status == "draft" and not title and not self._entities.body(number, one)[0]:
                 continue
-            page = Page(number, space.get("key", ""), title[:TITLE_CHARS] or "Untitled")
+            page = ConfluencePage(number, space.get("key", ""), title[:TITLE_CHARS] or "Untitled")
             page.is_home, page.created = space.get("homePage") == number, _moment(one)
             section = (
                 "Blog" if number in self._entities.of["BlogPost"] else "Archive" * (status == "archived")
@@ -243,12 +243,14 @@ class _Site:
             for one in of["ContentPermission"].values()
             if one.get("type", "").lower() == "view"
         }
-        harmless = {
+        edit_only_ids = {
             number for number, one in rules.items() if one.get("type", "").lower() in ("edit", "share")
         } - viewed
-        yield from (one.get("owningContent", "") for number, one in rules.items() if number not in harmless)
+        yield from (
+            one.get("owningContent", "") for number, one in rules.items() if number not in edit_only_ids
+        )
         for number, one in (self._fields | of["Attachment"] | of["Comment"]).items():
-            if not harmless.issuperset(one.get("contentPermissionSets", "").split()):
+            if not edit_only_ids.issuperset(one.get("contentPermissionSets", "").split()):
                 yield number
 
     def _closed_spaces(self) -> set[str | None]:
@@ -331,7 +333,7 @@ class _Site:
             else:
                 self._out.omissions.add(_LOST_FILES, name)
 
-    def body_of(self, page: Page, targets: Targets, omissions: Omissions) -> Element:
+    def body_of(self, page: ConfluencePage, targets: Targets, omissions: Omissions) -> Element:
         """Convert the text and the comments of a Confluence page to plain HTML.
 
         `targets` resolves links to other pages. `omissions` collects lost content for the import's report.
@@ -354,16 +356,16 @@ class _Site:
         note_anchors(page, body)
         return body
 
-    def _check_size(self, page: Page) -> None:
+    def _check_size(self, page: ConfluencePage) -> None:
         size = tags = 0
         for number, fields in ((page.id, self._fields[page.id]), *self._comments.get(page.id, ())):
             text = self._entities.body(number, fields)[0]
             size, tags = size + len(text), tags + text.count("<") + 1
-            if size > MOST_PAGE_BYTES or tags > MOST_TAGS:
+            if size > MAX_PAGE_BYTES or tags > MAX_TAGS:
                 problem = f'the page "{page.title}" in {self._out.name} is too large'
                 raise CaptureError("too-large", problem, "split it and export again")
 
-    def _parsed(self, number: str, fields: Fields, page: Page, omissions: Omissions) -> Element:
+    def _parsed(self, number: str, fields: Fields, page: ConfluencePage, omissions: Omissions) -> Element:
         text, is_markup = self._entities.body(number, fields)
         if is_markup and text:
             omissions.add(_OLD_MARKUP, page.title)

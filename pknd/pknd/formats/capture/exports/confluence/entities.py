@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Generator, Iterator
 from typing import IO
 
-from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.xml_stream import xml_entries
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import Element
 
 Fields = dict[str, str]
@@ -48,8 +48,8 @@ _WANTED = {
     "ConfluenceUserImpl": ("name", "atlassianAccountId"),
     "InternalUser": ("name", "displayName"),
 }
-_MOST_OBJECTS = 1_000_000
-_MOST_CHARS = 128 * 1024 * 1024
+_MAX_OBJECTS = 1_000_000
+_MAX_CHARS = 128 * 1024 * 1024
 """Maximum number of objects in memory, and total size of their properties. Page bodies are kept on disk."""
 
 
@@ -59,7 +59,7 @@ class Entities:
     Old versions are skipped. The texts of pages and comments are stored in `spool`, an empty temporary file.
     """
 
-    def __init__(self, spool: IO[bytes], out: Unfolding) -> None:
+    def __init__(self, spool: IO[bytes], out: ConversionOutput) -> None:
         self.of = defaultdict[str, dict[str, Fields]](dict)
         self.has_restrictions = True
         """False if the dump does not tell which pages are restricted."""
@@ -101,7 +101,7 @@ class Entities:
         self.of[kind][number] = fields
         self._objects += 1
         self._chars += len(number) + sum(map(len, fields.values()))
-        if self._objects > _MOST_OBJECTS or self._chars > _MOST_CHARS:
+        if self._objects > _MAX_OBJECTS or self._chars > _MAX_CHARS:
             problem = f"{self._out.name} has too many pages and versions"
             raise CaptureError("too-large", problem, "export one space at a time, or a part of it")
         if kind == "BodyContent":

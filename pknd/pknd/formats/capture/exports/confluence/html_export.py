@@ -12,7 +12,6 @@ from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
 from pkn_protocol.text.encodings import decode_html
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
     MACROS,
@@ -24,18 +23,19 @@ from pknd.formats.capture.exports.confluence.elements import (
 )
 from pknd.formats.capture.exports.confluence.links import note_anchors
 from pknd.formats.capture.exports.confluence.space import (
-    MOST_PAGE_BYTES,
-    MOST_TAGS,
+    MAX_PAGE_BYTES,
+    MAX_TAGS,
     TITLE_CHARS,
     Attachment,
-    Page,
+    ConfluencePage,
     arrange,
 )
 from pknd.formats.capture.exports.confluence.writing import PageWriter
-from pknd.formats.capture.exports.unfolding import STRAYS, Unfolding
+from pknd.formats.capture.exports.conversion import STRAYS, ConversionOutput
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import read_entry, visible_files
 from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element, parsed_html
 
 _ID = re.compile(r"(?:.*_)?(\d+)\.html?")
@@ -67,10 +67,10 @@ _DRAWN = (
 _KEPT_MACROS = (*CALLOUTS, "code", "noformat", "panel", "expand", "toc", "status", "anchor", "children")
 
 
-def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
+def convert_confluence_html(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Confluence HTML export's pages and attachments as files. Yield the count of pages so far."""
     with open_export(path, out) as archive:
-        reader = _Reader(archive, out)
+        reader = _HtmlExportReader(archive, out)
         yield from reader.read()
         pages = arrange(reader.pages(), out)
         out.remarks.append(
@@ -81,14 +81,14 @@ def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
         yield from writer.write(archive, reader.body_of)
 
 
-class _Reader:
+class _HtmlExportReader:
     """Reader of a Confluence HTML export. It reads all titles, parents and anchors first, then the texts."""
 
-    def __init__(self, archive: ZipFile, out: Unfolding) -> None:
+    def __init__(self, archive: ZipFile, out: ConversionOutput) -> None:
         self._archive, self._out = archive, out
         self._entries = {unquote(one.filename): one for one in visible_files(archive)}
-        self._pages: dict[str, Page] = {}
-        self._names: dict[Page, str] = {}
+        self._pages: dict[str, ConfluencePage] = {}
+        self._names: dict[ConfluencePage, str] = {}
         self._parents: dict[str, str] = {}
         self._listed: dict[str, str] = {}
         self._keys: dict[str, str] = {}
@@ -116,7 +116,7 @@ class _Reader:
             elif name not in self._pages and not _SCAFFOLDING.search(name):
                 self._out.omissions.add(STRAYS, name)
 
-    def pages(self) -> list[Page]:
+    def pages(self) -> list[ConfluencePage]:
         """Set each page's parent, and return the pages in the order of `index.html`."""
         for name, page in self._pages.items():
             above = self._parents.get(name, "")
@@ -136,13 +136,13 @@ class _Reader:
         """
         return [address for address, _ in self._addresses.most_common(1)]
 
-    def body_of(self, page: Page) -> Element:
+    def body_of(self, page: ConfluencePage) -> Element:
         return _body(self._parsed(self._entries[self._names[page]]), page, self._out.omissions)
 
     def _parsed(self, entry: ZipInfo) -> Element:
-        data = read_entry(self._archive, entry, self._out.name, most_bytes=MOST_PAGE_BYTES)
+        data = read_entry(self._archive, entry, self._out.name, most_bytes=MAX_PAGE_BYTES)
         place = f"{entry.filename} in {self._out.name}"
-        if data.count(b"<") > MOST_TAGS:
+        if data.count(b"<") > MAX_TAGS:
             raise CaptureError("too-large", f"{place} is too large", "split the page and export again")
         root = parsed_html(CONTROLS.sub(" ", decode_html(data, None)))
         is_page = root is not None and root.find(".//*[@id='title-text']") is not None
@@ -166,7 +166,9 @@ class _Reader:
         title = words(root.find(".//*[@id='title-text']")) or words(root.find(".//title")) or file
         title = title.removeprefix(f"{space} : ") if space else title.partition(" : ")[2] or title
         number = _ID.fullmatch(file)
-        page = Page(number[1] if number else file, self._keys.get(folder) or space, title[:TITLE_CHARS])
+        page = ConfluencePage(
+            number[1] if number else file, self._keys.get(folder) or space, title[:TITLE_CHARS]
+        )
         page.is_home = self._listed.get(name) == "home"
         page.created = _moment(words(root.find(".//*[@class='page-metadata']")))
         self._pages[name], self._names[page] = page, name
@@ -200,7 +202,7 @@ def _moment(byline: str) -> int | None:
         return None
 
 
-def _body(root: Element, page: Page, omissions: Omissions) -> Element:
+def _body(root: Element, page: ConfluencePage, omissions: Omissions) -> Element:
     """Extract the body and the comments from an exported Confluence page, as plain HTML."""
     found = (root.find(f".//*[@id='{name}']") for name in ("main-content", "content"))
     body = next((one for one in found if one is not None), root)

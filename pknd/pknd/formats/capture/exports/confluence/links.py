@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from urllib.parse import parse_qs, unquote, unquote_plus, urlsplit
 
-from pknd.formats.capture.exports.confluence.space import Attachment, Page
+from pknd.formats.capture.exports.confluence.space import Attachment, ConfluencePage
 from pknd.formats.capture.syntax.html_markdown import HEADINGS, Element
 
 _PAGE_FILE = re.compile(r"(?:[^/]*_)?(\d+)\.html")
@@ -26,7 +26,7 @@ def squeezed(name: str) -> str:
     return re.sub(r"[\W_]", "", re.sub(r"\\u[0-9a-f]{4}", "", name.casefold()))
 
 
-def note_anchors(page: Page, body: Element) -> None:
+def note_anchors(page: ConfluencePage, body: Element) -> None:
     """Record in `page.anchors` the new URL fragment of each heading and anchor in a Confluence page.
 
     With these, a link to `#MyPage-FirstSteps` can be rewritten to `#first-steps`.
@@ -63,7 +63,7 @@ class Targets:
     `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
     """
 
-    def __init__(self, pages: Sequence[Page], addresses: Iterable[str]) -> None:
+    def __init__(self, pages: Sequence[ConfluencePage], addresses: Iterable[str]) -> None:
         self._hosts = {_host(one if "//" in one else f"//{one}") for one in addresses}
         self._by_id = {one.id: one for one in pages}
         # A draft may have the title of a page.
@@ -73,29 +73,29 @@ class Targets:
         self._files = {one.id: one for page in pages for one in page.attachments}
         self._named = {(one.page.id, one.name): one for one in self._files.values()}
 
-    def titled(self, space: str, title: str) -> Page | None:
+    def titled(self, space: str, title: str) -> ConfluencePage | None:
         return self._by_title.get((space.casefold(), title.casefold()))
 
     def attached(self, page: str, name: str) -> Attachment | None:
         return self._named.get((page, name))
 
-    def find(self, href: str) -> Page | Attachment | None:
+    def find(self, href: str) -> ConfluencePage | Attachment | None:
         """Return the exported page or attachment that a link points at, or None."""
         host = _host(href)
         if not host or host in self._hosts:
             return self._at(href)
         # No other site has the same id in a space of the same key.
         page = self._at(href) if _BY_ID.search(href.partition("#")[0].partition("?")[0]) else None
-        return page if isinstance(page, Page) and f"/spaces/{page.space}/" in href else None
+        return page if isinstance(page, ConfluencePage) and f"/spaces/{page.space}/" in href else None
 
     def would_find(self, href: str) -> str:
         """Return the host name of a link that, ignoring its host, points at an exported page. Else return "".
 
         Such a host is probably an address of the old wiki.
         """
-        return _host(href) if isinstance(self._at(href), Page) else ""
+        return _host(href) if isinstance(self._at(href), ConfluencePage) else ""
 
-    def _at(self, href: str) -> Page | Attachment | None:
+    def _at(self, href: str) -> ConfluencePage | Attachment | None:
         try:
             parts = urlsplit(href)
         except ValueError:

@@ -18,7 +18,7 @@ from pknd.formats.capture.exports.confluence.elements import (
     words,
 )
 from pknd.formats.capture.exports.confluence.links import Targets, squeezed
-from pknd.formats.capture.exports.confluence.space import Page
+from pknd.formats.capture.exports.confluence.space import ConfluencePage
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.html import visible_text
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, HEADINGS, Element, parsed_html
@@ -41,7 +41,7 @@ _NO_CONTENT = re.compile(
 )
 """Tags of settings, and of second copies."""
 _PANELS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
-_MOST_LISTED = 500
+_MAX_LISTED_PAGES = 500
 """Maximum number of child pages that macros list on one page. A record holds about that many links."""
 _SAID = ("", "title", "text", "label", "name", "key", "body", "jqlQuery", "url")
 """Names of the macro parameters with visible text, which is kept when a macro is unsupported."""
@@ -65,9 +65,11 @@ class StorageConverter:
     Links get URLs as Confluence writes them, such as `/display/SPACE/Title`. A later step rewrites these.
     """
 
-    def __init__(self, page: Page, targets: Targets, people: Mapping[str, str], omissions: Omissions) -> None:
+    def __init__(
+        self, page: ConfluencePage, targets: Targets, people: Mapping[str, str], omissions: Omissions
+    ) -> None:
         self._page, self._targets, self._people, self._omissions = page, targets, people, omissions
-        self._room = _MOST_LISTED
+        self._room = _MAX_LISTED_PAGES
 
     def convert(self, body: Element) -> None:
         expected = shown_text(body, _is_no_prose)
@@ -238,12 +240,12 @@ class StorageConverter:
         elif name in ("children", "pagetree"):
             link = next((link for one in parts.values() for link in one.iter("a")), None)
             top = None if link is None else self._targets.find(link.get("href", ""))
-            self._list(element, (top if isinstance(top, Page) else self._page).children)
+            self._list(element, (top if isinstance(top, ConfluencePage) else self._page).children)
         else:
             return False
         return True
 
-    def _list(self, element: Element, pages: Sequence[Page]) -> None:
+    def _list(self, element: Element, pages: Sequence[ConfluencePage]) -> None:
         become(element, "ul", "")
         if len(pages) > self._room:
             self._omissions.add(MACROS, "children")

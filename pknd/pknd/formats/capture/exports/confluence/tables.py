@@ -14,10 +14,10 @@ from collections.abc import Generator, Iterator, Sequence
 from typing import IO
 from zipfile import ZipFile, ZipInfo
 
-from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.entities import OTHER, Entities, Fields
-from pknd.formats.capture.exports.confluence.space import MOST_PAGE_BYTES
+from pknd.formats.capture.exports.confluence.space import MAX_PAGE_BYTES
 from pknd.formats.capture.exports.zips import GZIP_MARK, is_bomb
+from pknd.formats.capture.parsed_content import CaptureError
 
 _TABLE = re.compile(r"(.*/|)([^/]+)\.csv(?:\.gz)?", re.IGNORECASE)
 _KINDS = {kind.upper(): kind for kind in ("Page", "BlogPost", "Folder", "Draft", "Comment", "Attachment")}
@@ -57,9 +57,9 @@ _PLAIN_TABLES = (
 """Tables with one object in each row: name, class and required columns. The first of these has the id."""
 _RESTRICTIONS = ("content_perm_set", "content_permissions")
 _EVERYBODY = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
-_MOST_ROWS = 10_000_000
+_MAX_ROWS = 10_000_000
 """Maximum number of rows in a table. Each earlier version of a page has one."""
-_MOST_COMMAS = 2_000_000
+_MAX_COMMAS = 2_000_000
 """Maximum number of commas in a row, which bounds the memory for its cells."""
 
 
@@ -175,7 +175,7 @@ class Tables:
         """Yield the rows of a table, which must have the `required` columns. A missing table has no rows."""
         if (entry := self._entries.get(table)) is None:
             return
-        csv.field_size_limit(MOST_PAGE_BYTES)
+        csv.field_size_limit(MAX_PAGE_BYTES)
         try:
             with self._archive.open(entry) as file:
                 rows = csv.reader(self._lines(file, entry), strict=True)
@@ -186,7 +186,7 @@ class Tables:
                 self._with_header.add(table)
                 for number, cells in enumerate(rows):
                     self._row_chars = self._row_commas = 0
-                    if number > _MOST_ROWS:
+                    if number > _MAX_ROWS:
                         raise self._too_large(entry)
                     if cells:
                         yield dict(zip(names, cells, strict=True))
@@ -200,11 +200,11 @@ class Tables:
         encoding = "utf-16" if mark in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
         data = gzip.GzipFile(fileobj=file, mode="rb") if mark == GZIP_MARK else file
         with io.TextIOWrapper(data, encoding, "replace", newline="") as text:
-            while line := text.readline(MOST_PAGE_BYTES + 1):
+            while line := text.readline(MAX_PAGE_BYTES + 1):
                 chars += len(line)
                 self._row_chars += len(line)
                 self._row_commas += line.count(",")
-                is_long = self._row_chars > MOST_PAGE_BYTES or self._row_commas > _MOST_COMMAS
+                is_long = self._row_chars > MAX_PAGE_BYTES or self._row_commas > _MAX_COMMAS
                 if is_long or is_bomb(chars, entry.compress_size):
                     raise self._too_large(entry)
                 yield line

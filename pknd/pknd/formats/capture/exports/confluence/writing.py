@@ -9,8 +9,8 @@ from zipfile import ZipFile
 
 from pknd.formats.capture.exports.confluence.elements import PICTURES, add, become, words
 from pknd.formats.capture.exports.confluence.links import Targets, squeezed
-from pknd.formats.capture.exports.confluence.space import Attachment, Page
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
+from pknd.formats.capture.exports.confluence.space import Attachment, ConfluencePage
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, href, key_of
 from pknd.formats.capture.exports.zips import copy_entry
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
@@ -46,12 +46,16 @@ class PageWriter:
     `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
     """
 
-    def __init__(self, pages: Sequence[Page], addresses: Sequence[str], out: Unfolding) -> None:
+    def __init__(
+        self, pages: Sequence[ConfluencePage], addresses: Sequence[str], out: ConversionOutput
+    ) -> None:
         self._pages, self._out = pages, out
         self._address = next((one.rstrip("/") for one in addresses if "://" in one), "")
         self.targets = Targets(pages, addresses)
 
-    def write(self, archive: ZipFile, body_of: Callable[[Page], Element]) -> Generator[int, None, None]:
+    def write(
+        self, archive: ZipFile, body_of: Callable[[ConfluencePage], Element]
+    ) -> Generator[int, None, None]:
         """Write all pages and their attachments as files. Yield the count of pages so far.
 
         `body_of` returns a page's body as plain HTML, whose links still have Confluence URLs.
@@ -81,7 +85,7 @@ class PageWriter:
                 yield out.notes
             yield out.notes
 
-    def _relink(self, element: Element, page: Page) -> Page | Attachment | None:
+    def _relink(self, element: Element, page: ConfluencePage) -> ConfluencePage | Attachment | None:
         """Rewrite a Confluence link or picture in `page` to point at the file written for its target.
 
         Return the target, or None if it is not in the export, or is private while `page` is not.
@@ -93,18 +97,18 @@ class PageWriter:
         if target is None:
             self._leave(element, attribute, link)
             return None
-        owner = target if isinstance(target, Page) else target.page
+        owner = target if isinstance(target, ConfluencePage) else target.page
         if owner.private and not page.private:
             # Its path would tell the titles of the pages above it.
             self._out.omissions.add(_TO_PRIVATE, page.title)
             become(element, "span", element.get("alt") or "" if element.tag == "img" else None)
             return None
         address, fragment = href(target.path, page.path), ""
-        if isinstance(target, Page):
+        if isinstance(target, ConfluencePage):
             name = unquote(link.partition("#")[2])
             fragment = name and "#" + quote(target.anchors.get(squeezed(name), name), safe="-_.~")
             address = "" if target is page and fragment else address
-        name = target.title if isinstance(target, Page) else target.name
+        name = target.title if isinstance(target, ConfluencePage) else target.name
         if element.tag == "img" and posixpath.splitext(name)[1].lower() in (*PICTURES, ""):
             element.set("src", address)
         elif element.tag == "img" or words(element) == link or not (words(element) or len(element)):

@@ -27,10 +27,9 @@ from pkn_protocol.control.work import (
     Progress,
 )
 from pkn_protocol.values import dataclass, value_class
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import ExportFolders, Found
 from pknd.formats.capture.exports.signs import Format
-from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unread import (
     is_archive_or_export,
     kept_private,
@@ -42,6 +41,7 @@ from pknd.formats.capture.fields.audience import PRIVATE, readers_of
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.omissions import Omissions
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.converted_files import may_convert
 from pknd.library.sources.places import EXPORTS
 from pknd.transfer.importing.conversions import Conversions
@@ -58,7 +58,7 @@ class Export:
 
     file: Path
     format: Format
-    out: Unfolding
+    out: ConversionOutput
     is_unpacked: bool = False
 
     @property
@@ -67,7 +67,7 @@ class Export:
 
 
 @dataclass(slots=True)
-class Unfolded:
+class ConvertedExports:
     """All exports of one import; without any, files are read and known where they lie. `state` has the size
     and the time of each file that was named."""
 
@@ -152,28 +152,28 @@ class Unfolded:
         self._paths[place] = f"{shown(one.file)}/{within}"
         return place
 
-    def capture(self, path: Path) -> Captured:
+    def capture(self, path: Path) -> ParsedContent:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        captured, found = self.conversions.capture(path), self._within(path)
+        parsed, found = self.conversions.capture(path), self._within(path)
         is_converted = found is not None and found[0].format.is_wiki
         if not is_converted and (export := self._unread_around(path)) is not None:
             parts = self._parts.setdefault(export, {})
             parts[path] = None
-            captured = part_of_export(captured, export, is_told=next(iter(parts)) != path)
-        captured = with_archive_private(captured, self.conversions.on_disk(path))
+            parsed = part_of_export(parsed, export, is_told=next(iter(parts)) != path)
+        parsed = with_archive_private(parsed, self.conversions.on_disk(path))
         if found is None:
-            return captured
+            return parsed
         if reason := found[0].out.private.get(found[1]):
-            captured = replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
-        if found[1] in found[0].out.unread and captured.audience is None:
-            captured = kept_private(captured, "a data file in an archive of notes")
-        if captured.path is not None:
-            captured = replace(captured, is_copied=True)
-        if captured.media_type != _NOTE or is_converted:
-            return captured
-        if captured.kind is ItemKind.BOOKMARK and captured.url is not None:
-            return _bookmark(captured, captured.url)
-        return _filed(captured, found[1].split("/")[:-1])
+            parsed = replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
+        if found[1] in found[0].out.unread and parsed.audience is None:
+            parsed = kept_private(parsed, "a data file in an archive of notes")
+        if parsed.path is not None:
+            parsed = replace(parsed, is_copied=True)
+        if parsed.media_type != _NOTE or is_converted:
+            return parsed
+        if parsed.kind is ItemKind.BOOKMARK and parsed.url is not None:
+            return _bookmark(parsed, parsed.url)
+        return _filed(parsed, found[1].split("/")[:-1])
 
     def told(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
         """Name entries by the export that the user gave."""
@@ -234,11 +234,11 @@ class Unfolded:
         return tuple(replace(line, path=self._named(line.path)) for line in lines)
 
 
-def _bookmark(captured: Captured, url: str) -> Captured:
+def _bookmark(parsed: ParsedContent, url: str) -> ParsedContent:
     """Make a bookmark as `pkn publish URL` does, without the name of a file."""
-    text = (captured.text or "").strip("\n")
+    text = (parsed.text or "").strip("\n")
     return replace(
-        captured,
+        parsed,
         name=None,
         text=text,
         excerpt=f"{text}\n{url}",
@@ -247,9 +247,9 @@ def _bookmark(captured: Captured, url: str) -> Captured:
     )
 
 
-def _filed(captured: Captured, folders: Sequence[str]) -> Captured:
+def _filed(parsed: ParsedContent, folders: Sequence[str]) -> ParsedContent:
     tag = nested_tag(folders)
     if tag is None:
-        return captured
-    captured = with_tag(captured, tag)
-    return narrowed(captured, readers_of((), (tag,))) if captured.audience is None else captured
+        return parsed
+    parsed = with_tag(parsed, tag)
+    return narrowed(parsed, readers_of((), (tag,))) if parsed.audience is None else parsed

@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class Mailbox(Generic[T]):
+class BoundedQueue(Generic[T]):
     """Bounded in items and in bytes. One item is always taken, however large."""
 
     def __init__(self, most_items: int, most_bytes: int | None = None) -> None:

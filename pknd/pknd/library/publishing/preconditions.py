@@ -27,14 +27,14 @@ from pknd.storage.store.sources.source_files import Source, source_at
 
 T = TypeVar("T")
 
-Premise = Callable[[sqlite3.Connection], None]
-"""Function that raises `Overtaken` if its fact no longer holds."""
+Precondition = Callable[[sqlite3.Connection], None]
+"""Function that raises `WriteConflict` if its fact no longer holds."""
 
-_MOST_PLANS = 5
+_MAX_ATTEMPTS = 5
 """Each further plan needs another write to win the race."""
 
 
-class Overtaken(DomainError):
+class WriteConflict(DomainError):
     """Error that another write has changed a premise, so that nothing was stored."""
 
     def __init__(self, cause: str = "it has just changed", hint: str = "look at it, and try again") -> None:
@@ -43,13 +43,13 @@ class Overtaken(DomainError):
 
 async def replanning(act: Callable[[], Awaitable[T]]) -> T:
     """Run an act that plans and commits, again if it is overtaken."""
-    for _ in range(_MOST_PLANS - 1):
-        with suppress(Overtaken):
+    for _ in range(_MAX_ATTEMPTS - 1):
+        with suppress(WriteConflict):
             return await act()
     return await act()
 
 
-def goes_on(state: ItemState, base: Cid | None = None) -> Premise:
+def goes_on(state: ItemState, base: Cid | None = None) -> Precondition:
     """Expect that an item has not ended, and that no words of it were erased. It may get other versions.
 
     `base` is the held version that the plan has read. Its drop can arrive after the new level.
@@ -59,54 +59,54 @@ def goes_on(state: ItemState, base: Cid | None = None) -> Premise:
     )
 
 
-def same_heads(state: ItemState) -> Premise:
+def same_heads(state: ItemState) -> Precondition:
     """Expect also the same current versions, folder and trash. An act that copies or destroys needs that."""
 
     def check(db: sqlite3.Connection) -> None:
         goes_on(state)(db)
         now, facts = state_of(db, state.item), attrgetter("heads", "late", "position", "trash")
         if facts(now) != facts(state):
-            raise Overtaken(f"{now.wording.title!r} has just changed")
+            raise WriteConflict(f"{now.wording.title!r} has just changed")
 
     return check
 
 
-def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], object]) -> Premise:
+def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], object]) -> Precondition:
     """Expect that `read` returns what it returns now."""
     planned = read(db)
 
     def check(later: sqlite3.Connection) -> None:
         if read(later) != planned:
-            raise Overtaken
+            raise WriteConflict
 
     return check
 
 
-def same_remarks(db: sqlite3.Connection, item: Cid) -> Premise:
+def same_remarks(db: sqlite3.Connection, item: Cid) -> Precondition:
     query = f"SELECT id FROM record WHERE item = ? AND {REMARKS}"  # noqa: S608
     return same_result(db, lambda db: set(db.execute(query, (item,))))
 
 
-def no_new_links(db: sqlite3.Connection, file: Cid) -> Premise:
+def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
     """Expect that no further item shows a file."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKING} AND head"  # noqa: S608
     planned = set(db.execute(query, (file,)))
 
     def check(later: sqlite3.Connection) -> None:
         if not planned.issuperset(later.execute(query, (file,))):
-            raise Overtaken("a page has just begun to show one of its files")
+            raise WriteConflict("a page has just begun to show one of its files")
 
     return check
 
 
-def same_source(path: Path, *known: Source | None) -> Premise:
+def same_source(path: Path, *known: Source | None) -> Precondition:
     """Expect that a file has no other version than those `known`."""
     return partial(_check_source, path, tuple(source.record for source in known if source))
 
 
 def _check_source(path: Path, versions: tuple[Cid, ...], db: sqlite3.Connection) -> None:
     if (source := source_at(db, path)) is not None and source.record not in versions:
-        raise Overtaken("its page has just changed")
+        raise WriteConflict("its page has just changed")
 
 
 def _check_item(
@@ -120,8 +120,10 @@ def _check_item(
     now = state_of(db, item)
     if now.ended != ended or (had_heads and not now.heads):
         if (new := new_item_of(db, item)) is None:
-            raise Overtaken("it has just been deleted or moved", "publish your text as a new page or note")
+            raise WriteConflict(
+                "it has just been deleted or moved", "publish your text as a new page or note"
+            )
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
-        raise Overtaken("its readers have just been changed", Notice("see who reads it now", step))
+        raise WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
     if (now.level, now.cleaned) != levels or (now.cleaned and base and get(db, base) is None):
-        raise Overtaken("words of it have just been erased")
+        raise WriteConflict("words of it have just been erased")

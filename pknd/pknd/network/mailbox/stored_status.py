@@ -7,11 +7,11 @@ from dataclasses import asdict, dataclass, field
 
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.settings import MAILBOX_FINDINGS
+from pknd.storage.store.settings import MAILBOX_STATUS
 
 
 @dataclass(slots=True)
-class Findings:
+class MailboxStatus:
     """Fields are replaced and never changed in place, so a shallow copy is a snapshot."""
 
     halted_by: set[AuthorId] = field(default_factory=set)
@@ -31,11 +31,11 @@ class Findings:
     """The server refuses this place, but has since taken the same password for another."""
 
 
-def read_findings(db: sqlite3.Connection, mailbox: int) -> Findings:
-    stored = MAILBOX_FINDINGS.of(mailbox).get(db) or {}
+def read_status(db: sqlite3.Connection, mailbox: int) -> MailboxStatus:
+    stored = MAILBOX_STATUS.of(mailbox).get(db) or {}
     guests = {person: LateGuest(**one) for person, one in stored.pop("guests", {}).items()}
-    return Findings(**stored, guests=guests)
+    return MailboxStatus(**stored, guests=guests)
 
 
-def save_findings(db: sqlite3.Connection, mailbox: int, found: Findings) -> None:
-    MAILBOX_FINDINGS.of(mailbox).put(db, asdict(found))
+def save_status(db: sqlite3.Connection, mailbox: int, found: MailboxStatus) -> None:
+    MAILBOX_STATUS.of(mailbox).put(db, asdict(found))

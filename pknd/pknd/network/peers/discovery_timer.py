@@ -11,10 +11,10 @@ ASK_SECONDS = 10.0
 WAITING_SECONDS = 600.0
 RECHECK_SECONDS = 4 * ASK_SECONDS
 """Time for the questions that tell whether a neighbour has left."""
-_MOST_PAUSE_SECONDS = 3600.0
+_MAX_INTERVAL_SECONDS = 3600.0
 
 
-class Lookout:
+class DiscoveryTimer:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._until = clock() + WAITING_SECONDS
@@ -33,7 +33,7 @@ class Lookout:
         """Call `search` after each pause, as long as the daemon runs."""
         pause = ASK_SECONDS
         while True:
-            pause = min(2 * pause, _MOST_PAUSE_SECONDS)
+            pause = min(2 * pause, _MAX_INTERVAL_SECONDS)
             due = self._clock() + pause
             await asyncio.sleep(ASK_SECONDS)
             while self._clock() < due:

@@ -15,7 +15,7 @@ from pknd.storage.store.social.peers import refused_devices, violated
 FIRST_REFUSAL_MS = 60_000
 """After a first fault: long enough that it cannot be repeated for free, short enough that two versions with a
 bug between them lose little."""
-MOST_REFUSAL_MS = 24 * 3_600_000
+MAX_BAN_MS = 24 * 3_600_000
 FORGIVEN_AFTER_MS = 7 * 24 * 3_600_000
 """Faults longer ago than this do not lengthen the next refusal."""
 
@@ -23,10 +23,10 @@ FORGIVEN_AFTER_MS = 7 * 24 * 3_600_000
 def refusal_ms(faults: int) -> int:
     """Calculate how long a device is refused after its `faults`-th fault in a row: a minute, doubled each
     time."""
-    return int(min(MOST_REFUSAL_MS, FIRST_REFUSAL_MS * 2 ** min(max(0, faults - 1), 16)))
+    return int(min(MAX_BAN_MS, FIRST_REFUSAL_MS * 2 ** min(max(0, faults - 1), 16)))
 
 
-class Conduct:
+class BanList:
     """`later` is given writes that nobody waits for; `load` reads what is remembered of earlier runs."""
 
     def __init__(self, env: Environment, later: Callable[[Awaitable[None]], object]) -> None:
@@ -44,7 +44,7 @@ class Conduct:
         if until is None:
             return None
         left = until - self._env.now()
-        if left <= 0 or left > MOST_REFUSAL_MS:
+        if left <= 0 or left > MAX_BAN_MS:
             # Over; or the clock was set back, and would hold a fault against it for years.
             del self._refused[device]
             return None

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.storage.store.engine import soundness
+from pknd.storage.store.engine import corruption
 from pknd.storage.store.errors import StoreReplaced
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
@@ -67,7 +67,7 @@ async def test_erasing_works_where_an_emptied_file_gets_another_inode(
         emptied = done.count("PRAGMA wal_checkpoint(TRUNCATE)") if path != store.path else 0
         return os.stat_result((mode, inode + emptied, *rest))
 
-    monkeypatch.setattr(soundness, "_stat", stat_on_fat)
+    monkeypatch.setattr(corruption, "_stat", stat_on_fat)
     note = anna.note("Rye")
     await store.write(anna.join)
     await store.write(lambda db: db.set_trace_callback(statements.append))

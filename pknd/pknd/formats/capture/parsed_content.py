@@ -34,7 +34,7 @@ class ItemKind(StrEnum):
 
 
 @value_class
-class Captured:
+class ParsedContent:
     """Parsed content and metadata of one file or text, ready to be published."""
 
     kind: ItemKind

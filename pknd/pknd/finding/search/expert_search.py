@@ -26,8 +26,8 @@ from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, Matchers
 from pknd.finding.search.matching.may_answer import answering_notes, solved_like
 from pknd.finding.search.matching.query_filters import interpret_request
+from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import Texts, once_read
-from pknd.finding.search.matching.understanding import Understood
 from pknd.finding.search.meaning.service import Meaning
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import Holders, summary_of
@@ -39,7 +39,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter, Held, get
+from pknd.storage.store.records.lookup import Filter, StoredRecord, get
 from pknd.storage.store.records.places import folder_moves, place_of
 from pknd.storage.store.records.states import owner_of
 
@@ -54,7 +54,7 @@ _FAR_QUESTIONS = 10
 _OWN_VERSIONS = 4
 
 
-class Discovering:
+class ExpertSearch:
     def __init__(
         self,
         env: Environment,
@@ -104,11 +104,13 @@ class Discovering:
             # A correction may be a word of a private note.
             asked = QueryRequest(request.query, limit=MATCHES, as_typed=not request.private)
             matcher = self._matcher(db, view)
-            understood, wanted = interpret_request(matcher, view, asked, self._env.now(), self._recent.names)
-            found = matcher.match(
-                understood, replace(wanted, private=request.private), MATCHES, question=question
+            parsed_query, wanted = interpret_request(
+                matcher, view, asked, self._env.now(), self._recent.names
             )
-            return found.hits, understood.corrected
+            found = matcher.match(
+                parsed_query, replace(wanted, private=request.private), MATCHES, question=question
+            )
+            return found.hits, parsed_query.corrected
 
         def work(db: sqlite3.Connection) -> Experts:
             hits, corrected = matches(db)
@@ -165,21 +167,21 @@ class Discovering:
 
         return await self._env.store.read(work)
 
-    def related_to(self, db: sqlite3.Connection, held: Held, limit: int) -> list[Held]:
+    def related_to(self, db: sqlite3.Connection, held: StoredRecord, limit: int) -> list[StoredRecord]:
         """Find items similar to `held`, the most similar first. Attachments are left out."""
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
         matcher = replace(self._matcher(db, self._people.view), weights=weights)
         hits = self._like(matcher, held, limit + _OWN_VERSIONS, self._meaning.like(db, held.rowid))
-        others: dict[Cid, Held] = {}
+        others: dict[Cid, StoredRecord] = {}
         for hit in hits:
             others.setdefault(hit.held.record.item_id, hit.held)
         others.pop(held.record.item_id, None)
         places = ((one, place_of(db, item)) for item, one in others.items())
         return [one for one, place in places if not (place and place.is_attached)][:limit]
 
-    def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
+    def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         """Tell whether a question is news: it is meant for the user, or they may answer it or pass it on."""
         view, record = self._people.view, question.record
         is_close = view.distance(record.author, record.audience) == 1 or view.steps.get(record.author) == 1
@@ -198,7 +200,7 @@ class Discovering:
             is_close and may_pass_on(record, record.author) and bool(self.answering(db, question, own=False))
         )
 
-    def answering(self, db: sqlite3.Connection, question: Held, *, own: bool) -> list[Record]:
+    def answering(self, db: sqlite3.Connection, question: StoredRecord, *, own: bool) -> list[Record]:
         """List the notes that may answer a question, the best first.
 
         They are the user's `own` that they could send, or else by friends and colleagues outside the
@@ -208,7 +210,7 @@ class Discovering:
         others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
         people = ({view.me} if own else others) - {record.author, owner_of(db, record.item_id)}
 
-        def version_of(note: Held) -> Record | None:
+        def version_of(note: StoredRecord) -> Record | None:
             if own:
                 is_text = note.record.kind in ("note", "page")
                 return note.record if is_text and is_own_work(db, note.record.item_id, view.me) else None
@@ -229,7 +231,7 @@ class Discovering:
         )
         return [version for hit in hits if (version := version_of(hit.held))]
 
-    def _meaning_of(self, db: sqlite3.Connection, question: Held) -> Question | None:
+    def _meaning_of(self, db: sqlite3.Connection, question: StoredRecord) -> Question | None:
         return self._meaning.stored_question(db, question.rowid, analysed_as(body_of(question.record)))
 
     def _index(self, db: sqlite3.Connection) -> IndexReader:
@@ -239,7 +241,7 @@ class Discovering:
         return self._matchers.for_user(db, view, self._config.config, once_read(self._texts.of))
 
     def _like(
-        self, matcher: Matcher, held: Held, limit: int, question: Question | None = None
+        self, matcher: Matcher, held: StoredRecord, limit: int, question: Question | None = None
     ) -> Sequence[LocalHit]:
         """Search by the most distinctive stems of an item."""
         index, classes = matcher.index, terms_of(held.record).classes
@@ -248,7 +250,7 @@ class Discovering:
         if not query.terms and question is None:
             return []
         wanted = Filter(now=self._env.now())
-        return matcher.match(Understood(query), wanted, limit, rescore=False, question=question).hits
+        return matcher.match(ParsedQuery(query), wanted, limit, rescore=False, question=question).hits
 
 
 def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleView) -> list[RankedExpert]:
@@ -261,7 +263,7 @@ def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleV
     return experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
 
 
-def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> int:
+def _asked_before(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:
     """Count the questions that came in the day before this one, from behind the same voucher."""
     query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
     voucher = view.introducers.get(question.record.author)
@@ -269,7 +271,7 @@ def _asked_before(db: sqlite3.Connection, question: Held, view: PeopleView) -> i
     return sum(view.introducers.get(author) == voucher for (author,) in rows)
 
 
-def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[AuthorId]:
+def _writers(db: sqlite3.Connection, held: StoredRecord, view: PeopleView) -> set[AuthorId]:
     """Return an item's owner and the person who last changed its text. A move is not such a change."""
     record = held.record
     if not record.replaces:
@@ -285,7 +287,7 @@ def _expert(
     author: AuthorId,
     score: float,
     items: tuple[Cid, ...],
-    held: dict[Cid, Held],
+    held: dict[Cid, StoredRecord],
     view: PeopleView,
     holders: Holders,
 ) -> Expert:

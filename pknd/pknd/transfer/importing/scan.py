@@ -20,18 +20,18 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.unread import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.unreadable import cause_of, unreadable
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
 from pknd.library.contents.fingerprints import Fingerprints
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.saved_files import SavedFiles
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import hrefs_of, named_item, names_of, private_hrefs, vault_of, widest
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
@@ -39,7 +39,7 @@ from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.files import digest_of, file_now, moved_source, source_of
 from pknd.library.sources.places import EXPORTS
-from pknd.library.sources.planning import Readers
+from pknd.library.sources.planning import AudienceRules
 from pknd.library.sources.returned_items import ReturnedItems
 from pknd.social.trust.audiences import audience_of, widens
 from pknd.social.trust.own_circles import PRIVATE
@@ -61,6 +61,7 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_from
+from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.file_marks import head_of
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.kept_contents import KeptContents
@@ -70,7 +71,6 @@ from pknd.transfer.importing.outside_notes import links_of_left_out, shown_befor
 from pknd.transfer.importing.returning_files import Return
 from pknd.transfer.importing.sites import SCAFFOLDING, Sites
 from pknd.transfer.importing.team_files import TeamFiles
-from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT = ".txt"
@@ -89,7 +89,7 @@ MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 
 @dataclass(slots=True)
-class Surveyed:
+class ScannedFile:
     """File that was read. `source` is the item that it was published as, for the audience `before`. `links`
     are numbers of files and ids of items, in order. `is_shown`: a picture or an attachment, whose audience is
     that of the notes that show it. `has_place`: it may say where it was taken, also when it is cleaned."""
@@ -97,7 +97,7 @@ class Surveyed:
     number: int
     file: SourceFile
     size: int
-    readers: Readers
+    readers: AudienceRules
     source: Source | None = None
     noted: Source | None = None  # as in `plan_file`
     before: str | None = None
@@ -126,16 +126,16 @@ class Surveyed:
 
 
 @dataclass(slots=True)
-class Survey:
+class ImportScan:
     """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
     mean files that were published before from below `roots`. `Chosen` explains `keeps`, `renamed`
     and `doubted`."""
 
     asked: str | None
     default: str
-    names: Names
+    names: FileNameIndex
     roots: Sequence[Path] = ()
-    files: dict[int, Surveyed] = field(default_factory=dict)
+    files: dict[int, ScannedFile] = field(default_factory=dict)
     items: dict[int, Cid] = field(default_factory=dict)
     failed: list[FailedFile] = field(default_factory=list)
     returned: ReturnedItems | None = None
@@ -158,7 +158,7 @@ class Survey:
     """Earlier paths of texts whose old or new path is taken."""
     is_followed: bool = False
     bookmarks: KnownBookmarks | None = None
-    unfolded: Unfolded = field(default_factory=Unfolded)
+    converted: ConvertedExports = field(default_factory=ConvertedExports)
     folders: VaultFolders = field(default_factory=VaultFolders)
     kept: KeptContents = field(default_factory=KeptContents)
     linked: set[int | Cid] = field(default_factory=set)
@@ -171,7 +171,7 @@ class Survey:
     _conflicted: set[Path] = field(default_factory=set)
     _awaited: dict[int, Path] = field(default_factory=dict)
     """Attachments, each with a note in conflict that shows it."""
-    _readers: dict[Readers, Readers] = field(default_factory=dict)
+    _readers: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
     """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
@@ -214,7 +214,7 @@ class Survey:
         self._taken |= self._vacated
         self._read(db, files, again, again)
 
-    def is_on_disk(self, file: Surveyed) -> bool:
+    def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell the user's own files from uploads and entries of exports."""
         path = file.file.path
         is_entry = str(path) != self.names.paths[file.number] or path.is_relative_to(EXPORTS)
@@ -227,18 +227,18 @@ class Survey:
         waiting = deque(paths)
         while waiting:
             path = waiting.popleft()
-            if self.sites.holds_back(path) and source_at(db, self.unfolded.place(path)) is None:
+            if self.sites.holds_back(path) and source_at(db, self.converted.place(path)) is None:
                 self.sites.held.add(path)
                 continue
             if path not in numbers and self.sites.is_repeated(path):
                 continue
             number = numbers[path] if path in numbers else self.names.add(str(path))
             try:
-                captured = self._capture(path)
-                audience_of(None, captured.audience, self.default)
-                place = self.unfolded.place(path)
-                file = file_now(place, captured, names_of(captured))
-                hrefs = hrefs_of(captured)
+                parsed = self._capture(path)
+                audience_of(None, parsed.audience, self.default)
+                place = self.converted.place(path)
+                file = file_now(place, parsed, names_of(parsed))
+                hrefs = hrefs_of(parsed)
                 waiting += self.sites.brought_by(path, hrefs) if hrefs else ()
             except (DomainError, OSError) as error:
                 self.failed.append(
@@ -254,7 +254,7 @@ class Survey:
             noted = source_at(db, place) if known else None
             if (
                 self.is_followed
-                and _is_in_conflict(path, captured)
+                and _is_in_conflict(path, parsed)
                 and not (noted and noted.digest == file.digest)
             ):
                 self._conflicted.add(path)
@@ -263,7 +263,7 @@ class Survey:
             source = noted if is_teams else None
             returns = None
             if (returning := self.teams.returning.get(path)) and self.people:
-                returns = returning.find(db, files, file, captured, noted, self.people)
+                returns = returning.find(db, files, file, parsed, noted, self.people)
                 source = returns.source if returns else source
             if known and has_past:
                 source = self._source_of(db, file)
@@ -272,68 +272,68 @@ class Survey:
                 if earlier is not None and digest_of(place, earlier) == source.digest:
                     # Only pkn has changed. A version would undo the trash, or conflict with an edit.
                     source = replace(source, file=replace(source.file, digest=file.digest))
-            if source is not None and source.path != place and path in self.unfolded.conversions.attached:
+            if source is not None and source.path != place and path in self.converted.conversions.attached:
                 # An equal file belongs to another page, which may have other readers.
                 source = None
             if source is None and self.returned is not None and has_past:
-                source = self.returned.take(db, file, captured)
+                source = self.returned.take(db, file, parsed)
             elif source is not None and self.returned is not None:
-                source = self.returned.caught_up(db, source, file, captured)
+                source = self.returned.caught_up(db, source, file, parsed)
             if source is None and self.bookmarks is not None and not is_teams:
-                source = self.bookmarks.take(db, file, captured)
+                source = self.bookmarks.take(db, file, parsed)
                 if source is not None and source.digest == file.digest and self.returned is not None:
                     self.returned.found.append(source)
-            one = Surveyed(
+            one = ScannedFile(
                 number,
                 file,
-                captured.size,
-                self._readers_of(db, captured, source, path),
+                parsed.size,
+                self._readers_of(db, parsed, source, path),
                 source,
                 noted,
-                notes=notes_on(captured),
-                is_file=captured.kind == "file",
-                is_blank=captured.text is not None and not captured.text.strip(),
+                notes=notes_on(parsed),
+                is_file=parsed.kind == "file",
+                is_blank=parsed.text is not None and not parsed.text.strip(),
                 returns=returns,
             )
             if source is None and self.retracted is not None:
-                one.is_retracted = _was_retracted(db, file, captured) or any(
-                    self.retracted.matching(captured.text)
+                one.is_retracted = _was_retracted(db, file, parsed) or any(
+                    self.retracted.matching(parsed.text)
                 )
             if returns and not source:
                 one.is_retracted = True
-            elif not (has_past or returns) and (captured.name, captured.title) in self.withdrawn:
+            elif not (has_past or returns) and (parsed.name, parsed.title) in self.withdrawn:
                 one.is_retracted = one.is_withdrawn = True
-            one.has_place = keeps_place(captured)
-            is_note = _is_note(captured) and not self.unfolded.conversions.is_document(path)
-            one.is_shown = (captured.audience is None or is_kept_private(captured)) and not is_note
-            if captured.audience is None and path not in self.typed and self.unfolded.needs_link(path):
+            one.has_place = keeps_place(parsed)
+            is_note = _is_note(parsed) and not self.converted.conversions.is_document(path)
+            one.is_shown = (parsed.audience is None or is_kept_private(parsed)) and not is_note
+            if parsed.audience is None and path not in self.typed and self.converted.needs_link(path):
                 one.is_shown = one.needs_link = True
             self.files[number] = one
             if hrefs:
                 self._hrefs[number] = hrefs
-            for kind, name in captured.omissions:
-                self.unfolded.omissions.add(kind, name or path.name)
+            for kind, name in parsed.omissions:
+                self.converted.omissions.add(kind, name or path.name)
             before = None if source is None else audience_of_source(db, source)
-            if source is None and captured.audience is None and place in self.doubted:
+            if source is None and parsed.audience is None and place in self.doubted:
                 one.readers, before = replace(one.readers, stated=PRIVATE, reason=MAY_BE_RENAMED), PRIVATE
-            if hidden := private_hrefs(captured, before):
+            if hidden := private_hrefs(parsed, before):
                 self._hidden_hrefs[number] = hidden
             if source is not None:
                 self._taken.add(source.path)
                 self.items[number] = source.item
                 one.before = before
                 one.is_shown = one.is_shown and not returns and not is_standalone(db, source.item)
-                if is_kept_private(captured) and source.digest == file.digest and one.before:
+                if is_kept_private(parsed) and source.digest == file.digest and one.before:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
                     one.readers = replace(one.readers, stated=one.before)
                     one.is_shared_archive = one.before != PRIVATE and not is_standalone(db, source.item)
             if source is None or source.digest != file.digest:
-                self.kept.put(number, captured)
-                self.new_chars += len(captured.text or "")
+                self.kept.put(number, parsed)
+                self.new_chars += len(parsed.text or "")
 
     def _readers_of(
-        self, db: sqlite3.Connection, captured: Captured, source: Source | None, path: Path
-    ) -> Readers:
+        self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
+    ) -> AudienceRules:
         # The usual command for a whole folder must not undo a move to fewer readers.
         stays = (
             source is not None
@@ -341,15 +341,15 @@ class Survey:
             and is_withdrawn(db, source.item)
             and widens(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
         )
-        readers = Readers(
+        readers = AudienceRules(
             self.default,
             self.asked,
-            captured.audience,
-            captured.audience_reason,
+            parsed.audience,
+            parsed.audience_reason,
             keeps=self.keeps or stays,
             saved=None
             if self.saved is None or path in self.teams.listed
-            else self.saved.limit(db, captured, source),
+            else self.saved.limit(db, parsed, source),
             widen=bool(self.widen),
             people=self.people,
         )
@@ -461,7 +461,7 @@ class Survey:
     def resolve(self) -> None:
         """Find out what links mean, and from that who may read pictures and attachments; blocking."""
         for held in sorted(self.sites.held):
-            self.unfolded.omissions.add(SCAFFOLDING, held.name)
+            self.converted.omissions.add(SCAFFOLDING, held.name)
         for number, hrefs in self._hrefs.items():
             path = self.names.paths[number]
             targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
@@ -498,7 +498,7 @@ class Survey:
         for one in self.files.values():
             if one.needs_link and one.is_shown and one.number not in showing:
                 one.readers = replace(one.readers, most=frozenset())
-                self.unfolded.omissions.add(_UNLINKED, self.path(one.number).name)
+                self.converted.omissions.add(_UNLINKED, self.path(one.number).name)
         for number in showing:
             one = self.files[number]
             one.readers = replace(one.readers, most=frozenset(self._shown_elsewhere.get(number, ())))
@@ -513,7 +513,7 @@ class Survey:
 
     def _documents_of_no_note(self, showing: Iterable[int]) -> list[int]:
         """Select the converted documents that only link to each other, as the pages of a site do."""
-        is_document = self.unfolded.conversions.is_document
+        is_document = self.converted.conversions.is_document
         if not (documents := [number for number in showing if is_document(self.path(number))]):
             return []
         reached = {*self._shown_elsewhere, *(one.number for one in self.files.values() if not one.is_shown)}
@@ -533,7 +533,7 @@ class Survey:
         path, one = self.names.paths[number], self.files.get(number)
         return one.file.path if one is not None and str(one.file.path) == path else Path(path)
 
-    def _reach(self, number: int, attachment: Surveyed) -> str:
+    def _reach(self, number: int, attachment: ScannedFile) -> str:
         """Find the audience of a file that shows others."""
         one = self.files[number]
         if one.is_doubted or one.is_kept_back:
@@ -541,7 +541,7 @@ class Survey:
             return attachment.before or PRIVATE
         return PRIVATE if one.is_retracted else one.readers.audience(one.before)[0]
 
-    def captured(self, number: int) -> Captured:
+    def parsed_content(self, number: int) -> ParsedContent:
         """Get the content of a file, from memory or from disk; blocking.
 
         Raises:
@@ -553,63 +553,63 @@ class Survey:
         if number in self._lost:
             raise self._lost[number]
         try:
-            captured = self._capture(path)
-            digest = digest_of(path, captured)
+            parsed = self._capture(path)
+            digest = digest_of(path, parsed)
         except (DomainError, OSError) as error:
             self._lost[number] = unreadable(path, error) if isinstance(error, OSError) else error
             raise self._lost[number] from None
-        has_other_readers = captured.audience != one.readers.stated and not is_kept_private(captured)
+        has_other_readers = parsed.audience != one.readers.stated and not is_kept_private(parsed)
         if has_other_readers or digest != one.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
-        return captured
+        return parsed
 
-    def as_released(self, path: Path) -> Captured | None:
+    def as_released(self, path: Path) -> ParsedContent | None:
         """Read a site's page as release 0.4 did; None for another file, or one that has gone. Blocking."""
         if not self.sites.is_page(path):
             return None
         try:
-            captured = self.sites.translated(path, self.unfolded.capture(path), as_released=True)
+            parsed = self.sites.translated(path, self.converted.capture(path), as_released=True)
         except (DomainError, OSError):
             return None
-        return None if captured.data is None else captured
+        return None if parsed.data is None else parsed
 
-    def _capture(self, path: Path) -> Captured:
+    def _capture(self, path: Path) -> ParsedContent:
         if path in self.teams.listed:
-            captured = self.teams.capture(path)
+            parsed = self.teams.capture(path)
         else:
-            captured = self.sites.translated(path, self.unfolded.capture(path))
-        return captured if self.people is None else with_circle(captured, self.people, self.asked)
+            parsed = self.sites.translated(path, self.converted.capture(path))
+        return parsed if self.people is None else with_circle(parsed, self.people, self.asked)
 
 
-def begin_survey(
+def begin_scan(
     db: sqlite3.Connection,
     paths: Sequence[Path],
     *,
     people: PeopleView,
     request: ImportRequest,
     default: str,
-    unfolded: Unfolded,
-) -> Survey:
+    converted: ConvertedExports,
+) -> ImportScan:
     """Begin the survey of files and folders, with what was published before from the folders around them, or
     from earlier exports of the same programs."""
-    roots = [*unfolded.folders, *unfolded.places]
+    roots = [*converted.folders, *converted.places]
     for path in paths:
-        if path in unfolded.folders:
+        if path in converted.folders:
             continue
         roots += [path if path.is_dir() else path.parent, *roots_of(db, path)]
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
     teams = TeamFiles()
-    teams.admit(unfolded, request, people)
-    return Survey(
+    teams.admit(converted, request, people)
+    return ImportScan(
         request.audience,
         default,
-        Names(map(str, dict.fromkeys(roots))),
+        FileNameIndex(map(str, dict.fromkeys(roots))),
         widest(roots),
         sites=Sites(
             paths,
-            unfolded,
+            converted,
             FormerAddresses(db, request.former_addresses, request.audience),
             as_pages=request.pages,
             wanted=map(Path, request.also),
@@ -627,17 +627,17 @@ def begin_survey(
         retracted=None
         if request.again or not was_any_retracted(db)
         else Fingerprints((one, True) for one in retracted_texts(db)),
-        bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
-        unfolded=unfolded,
+        bookmarks=KnownBookmarks(people.me) if converted.exports else None,
+        converted=converted,
     )
 
 
-def _is_in_conflict(path: Path, captured: Captured) -> bool:
+def _is_in_conflict(path: Path, parsed: ParsedContent) -> bool:
     """Look for conflict marks in the file itself, since the text lacks the front matter."""
-    if captured.text is None:
+    if parsed.text is None:
         return False
-    is_whole = captured.data is not None and captured.media_type != "text/markdown"
-    text = captured.text if is_whole else head_of(path).decode("utf-8", "replace")
+    is_whole = parsed.data is not None and parsed.media_type != "text/markdown"
+    text = parsed.text if is_whole else head_of(path).decode("utf-8", "replace")
     return has_conflict_marks(text, is_note=path.name.lower().endswith(NOTE_SUFFIXES))
 
 
@@ -645,10 +645,10 @@ def _is_plain(path: Path) -> bool:
     return path.suffix.lower() == _PLAIN_TEXT
 
 
-def _is_note(captured: Captured) -> bool:
+def _is_note(parsed: ParsedContent) -> bool:
     """Tell whether a file is a text of its own, whoever links to it."""
-    name = (captured.name or "").lower()
-    return captured.media_type == "text/markdown" or name.endswith(MARKUP)
+    name = (parsed.name or "").lower()
+    return parsed.media_type == "text/markdown" or name.endswith(MARKUP)
 
 
 def failure(path: Path, error: DomainError | None) -> FailedFile:
@@ -658,14 +658,14 @@ def failure(path: Path, error: DomainError | None) -> FailedFile:
     return FailedFile(shown(path), joined(error.message.removeprefix(shown(path)).strip(), error.hint))
 
 
-def _was_retracted(db: sqlite3.Connection, file: SourceFile, captured: Captured) -> bool:
+def _was_retracted(db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> bool:
     if was_retracted(db, file):
         return True
-    if not captured.media_type.startswith(("image/", "audio/")):
+    if not parsed.media_type.startswith(("image/", "audio/")):
         return False
     # Earlier releases took a JPEG named .png for plain bytes, and the type is a part of the digest.
     try:
-        digest = digest_of(file.path, replace(captured, media_type=PLAIN_BYTES))
+        digest = digest_of(file.path, replace(parsed, media_type=PLAIN_BYTES))
     except OSError:
         return False  # The import reports a file that has gone.
     return was_retracted(db, replace(file, digest=digest))

@@ -19,14 +19,14 @@ from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile, IgnoredFile
 from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
-from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.exports.team_index import TeamIndex
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.notes.export_notes import NotedFile
 from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.capture.parsed_content import CaptureError, first_line
 
-MOST_ENTRIES = 1_000_000
+MAX_ENTRIES = 1_000_000
 """Maximum number of files in one export."""
 _NAME_BYTES = 180
 """Maximum length of a file name. It leaves room for a number and a suffix within the usual 255 bytes."""
@@ -69,7 +69,7 @@ class NoteFacts:
 
 
 @dataclass(slots=True)
-class Unfolding:
+class ConversionOutput:
     """Writer of the files unpacked from another program's export, into the temporary `folder`."""
 
     folder: Path
@@ -145,9 +145,9 @@ class Unfolding:
         Raises:
             CaptureError: the export has too many entries.
         """
-        if len(self.keys) >= MOST_ENTRIES:
+        if len(self.keys) >= MAX_ENTRIES:
             raise CaptureError(
-                "too-large", f"{self.name} has more than {MOST_ENTRIES:,} entries", "export it in parts"
+                "too-large", f"{self.name} has more than {MAX_ENTRIES:,} entries", "export it in parts"
             )
         target = self.folder / path
         if not target.parent.is_dir():

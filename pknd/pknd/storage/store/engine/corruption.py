@@ -14,7 +14,7 @@ from pknd.base import log
 from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translated
 
 
-class Soundness:
+class CorruptionState:
     """Damage state shared by a store's threads. Any finding stops all writes."""
 
     def __init__(self, path: Path) -> None:

@@ -9,12 +9,12 @@ from dataclasses import replace
 from pkn_protocol.mailbox.catalogue import DAY_MS
 from pkn_protocol.mailbox.files import derive
 from pkn_protocol.mailbox.parts import part_names
-from pkn_protocol.mailbox.shelf import Holding, Standpoint
+from pkn_protocol.mailbox.shelf import Holding, MailboxLocalState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.teams.team import Team
-from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_in
@@ -25,7 +25,7 @@ from pknd.storage.store.social.disputes import refusals
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import arrivals_of, team_of
 
-_MOST_RECORDS = 64
+_MAX_RECORDS_PER_KIND = 64
 """Of one person and kind in a letter. One member must not be able to make all letters too large."""
 
 
@@ -35,7 +35,7 @@ def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
     return sorted(teams, key=lambda one: one.id != circle)
 
 
-def read_membership(db: sqlite3.Connection, around: Surroundings, known: Team) -> Standpoint:
+def read_membership(db: sqlite3.Connection, around: MailboxDependencies, known: Team) -> MailboxLocalState:
     """Read enough to tell sound files from void ones, and to take packs."""
     env, team = around.env, team_of(db, known.id) or known
     me, now = env.keys.author, env.now()
@@ -44,7 +44,7 @@ def read_membership(db: sqlite3.Connection, around: Surroundings, known: Team) -
     ).fetchone()
     # Each day, since a record may have been dated ahead, or have found no room.
     facts = repr((deciding, now // DAY_MS, sorted(around.people.view.blocked))).encode()
-    return Standpoint(
+    return MailboxLocalState(
         team,
         me,
         env.keys.device,
@@ -56,9 +56,9 @@ def read_membership(db: sqlite3.Connection, around: Surroundings, known: Team) -
     )
 
 
-def read_standpoint(
-    db: sqlite3.Connection, around: Surroundings, known: Team, unreadable: Collection[Cid]
-) -> Standpoint:
+def read_local_state(
+    db: sqlite3.Connection, around: MailboxDependencies, known: Team, unreadable: Collection[Cid]
+) -> MailboxLocalState:
     """`unreadable` are the records whose payload the store has claimed in vain."""
     here = read_membership(db, around, known)
     team, everybody = here.team, sorted(here.team.people | here.team.former)
@@ -96,7 +96,7 @@ def payload_of(record: Record) -> Payload | None:
 
 
 def _holdings(
-    db: sqlite3.Connection, here: Standpoint, unreadable: Collection[Cid]
+    db: sqlite3.Connection, here: MailboxLocalState, unreadable: Collection[Cid]
 ) -> Iterator[tuple[Cid, Holding]]:
     for tag in here.team.epochs:
         rows = db.execute(
@@ -122,6 +122,6 @@ def _standing_records(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:
         "device_retraction AS said JOIN record ON record.rowid = said.record",
     ):
         query = f"SELECT id FROM {rows} WHERE said.author = ? ORDER BY record.time DESC, id LIMIT ?"  # noqa: S608
-        found += [cid for (cid,) in db.execute(query, (person, _MOST_RECORDS))]
+        found += [cid for (cid,) in db.execute(query, (person, _MAX_RECORDS_PER_KIND))]
     profile = current(db, person, "profile")
     return [*found, profile.record.id] if profile else found

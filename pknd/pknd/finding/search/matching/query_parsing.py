@@ -14,7 +14,7 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import title_key
 from pkn_protocol.search.query import Query, parse_query, stop_languages
-from pkn_protocol.search.spelling import stems_of_slips, written_with
+from pkn_protocol.search.spelling import stems_of_typo_variants, written_with
 from pkn_protocol.text.languages import guess_language, primary
 from pkn_protocol.text.vocabulary import listed_form
 from pkn_protocol.values import value_class
@@ -27,23 +27,23 @@ from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Words, name_of
 from pknd.storage.store.index.vocabulary import stems_of_words
-from pknd.storage.store.records.lookup import Filter, Held, held_of_row
+from pknd.storage.store.records.lookup import Filter, StoredRecord, held_of_row
 
-MOST_WORDS = 3
+MAX_CORRECTED_WORDS = 3
 """Maximum number of unknown words to find corrections for. Each costs a thousand index lookups."""
-_MOST_STEMS = 6
+_MAX_STEMS = 6
 """Number of candidate stems examined for one correction, the likeliest first."""
-_MOST_DOCUMENTS = 6
+_MAX_DOCUMENTS = 6
 """Maximum number of a stem's documents, newest first, that are read to find how the word is spelt."""
 MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
 """Bounds on a peer's query. Two hundred prefixes would take seconds."""
-_MOST_FILTERED = 200
-_MOST_CONTEXT = 8
+_MAX_FILTERED_DOCUMENTS = 200
+_MAX_CONTEXT_TERMS = 8
 _TEXT_CHARS = 20_000
-_LEAST_CHARS_ALONE = 5
+_MIN_CHARS_WITHOUT_CONTEXT = 5
 """Shorter words are corrected only if the correction occurs with another query word. Any such string is one
 letter away from some word."""
-_LEAST_CHARS_UNLISTED = 7
+_MIN_CHARS_WITHOUT_DICTIONARY = 7
 """Minimum length of a word to correct in a language without a dictionary. Shorter correct words are too often
 one letter away from another word."""
 
@@ -87,9 +87,11 @@ def suggestions(
     """
     if not words:
         return []
-    telling = [term for term in query.terms if not stop_languages(term.word)][:_MOST_CONTEXT]
+    telling = [term for term in query.terms if not stop_languages(term.word)][:_MAX_CONTEXT_TERMS]
     context = [index.documents(term.stems) for term in telling]
-    found = (_suggestion(db, index, word, context, langs, wanted, text_of) for word in words[:MOST_WORDS])
+    found = (
+        _suggestion(db, index, word, context, langs, wanted, text_of) for word in words[:MAX_CORRECTED_WORDS]
+    )
     return [one for one in found if one is not None]
 
 
@@ -102,7 +104,7 @@ def _suggestion(
     wanted: Filter,
     text_of: TextOf,
 ) -> Meant | None:
-    meant = stems_of_slips(word, langs)
+    meant = stems_of_typo_variants(word, langs)
     docs = {stem: index.documents([stem]) for stem in index.held(meant)}
     # The share of each other word's documents: a rare word says most.
     fit = {
@@ -120,7 +122,7 @@ def _suggestion(
         """
         return lang in dictionary.LANGUAGES and bool(dictionary.right_words(meant[stem], lang))
 
-    for stem in ordered[:_MOST_STEMS]:
+    for stem in ordered[:_MAX_STEMS]:
         for document in _newest(db, docs[stem], wanted):
             lang = primary(getattr(document.record.body, "lang", None) or "")
             written = written_with(_texts(db, document, text_of), lang, stem, meant[stem])
@@ -131,12 +133,12 @@ def _suggestion(
     return None
 
 
-def _newest(db: sqlite3.Connection, docs: Words, wanted: Filter) -> Iterator[Held]:
-    allowed = admitted(db, docs[-_MOST_FILTERED:].tolist(), wanted)
-    return (held_of_row(allowed[doc]) for doc in sorted(allowed, reverse=True)[:_MOST_DOCUMENTS])
+def _newest(db: sqlite3.Connection, docs: Words, wanted: Filter) -> Iterator[StoredRecord]:
+    allowed = admitted(db, docs[-_MAX_FILTERED_DOCUMENTS:].tolist(), wanted)
+    return (held_of_row(allowed[doc]) for doc in sorted(allowed, reverse=True)[:_MAX_DOCUMENTS])
 
 
-def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]:
+def _texts(db: sqlite3.Connection, held: StoredRecord, text_of: TextOf) -> Iterator[str]:
     item = held.record.body
     if isinstance(item, Item):
         yield from (item.title, *item.tags, item.name or "", item.excerpt)
@@ -144,7 +146,7 @@ def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]
 
 
 @value_class
-class Understood:
+class ParsedQuery:
     """Parsed query, with spelling suggestions (`meant`). Those in `corrected` are applied to `query`."""
 
     query: Query
@@ -169,7 +171,7 @@ def understand(
     is_remote: bool = False,
     suggests: bool = True,
     widen: Callable[[Query], Query | None] | None = None,
-) -> Understood:
+) -> ParsedQuery:
     """Parse a query that has no filters, and add prefixes, accents, compounds and spelling corrections.
 
     A query `is_remote` if a peer sent it. `suggests` also seeks the spellings that are only offered.
@@ -191,24 +193,24 @@ def understand(
     query = joined(index, with_any_accents(query, langs, index), langs)
     index.look_up((*query.keys, name_of(title_key(words))))
     unknown = unknown_words(query, index)
-    in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
+    in_two = parted(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]
     if wider := widen(query) if widen else None:
         unknown = [word for word in unknown_words(wider, index) if word in unknown]
     # More unknown words are another language or subject, and no slips.
-    corrects = not as_typed and len(unknown) <= MOST_WORDS
-    sought = unknown if suggests else _possible_slips(query, unknown) if corrects else []
-    meant = suggestions(db, index, query, sought, langs, wanted, text_of)
+    corrects = not as_typed and len(unknown) <= MAX_CORRECTED_WORDS
+    words_to_check = unknown if suggests else _possible_typos(query, unknown) if corrects else []
+    meant = suggestions(db, index, query, words_to_check, langs, wanted, text_of)
     # A prefix is no slip. Its whole word may stand in a text that only a peer has.
     whole_words = [word for word in meant if word.suggestion.word not in completions]
     corrected = _mistyped(query, whole_words) if corrects else ()
     for one in corrected:
         more = {one.word: parse_query(one.instead, langs).stems}, [one.instead]
         query, wider = query.also_matching(*more), wider and wider.also_matching(*more)
-    return Understood(query, in_two, tuple(word.suggestion for word in meant), corrected, wider, unknown)
+    return ParsedQuery(query, in_two, tuple(word.suggestion for word in meant), corrected, wider, unknown)
 
 
-def _possible_slips(query: Query, unknown: Sequence[str]) -> list[str]:
+def _possible_typos(query: Query, unknown: Sequence[str]) -> list[str]:
     """Leave out the words that are never corrected. Seeking their spellings would double an answer's cost."""
     free = {term.word for term in query.unquoted}.intersection(unknown)
     return [word for word in unknown if word in free and not dictionary.right_words([word], "en")]
@@ -226,8 +228,8 @@ def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:
         one.word
         for one, lang, fits in meant
         if one.word in free
-        and (len(one.word) >= _LEAST_CHARS_ALONE or (fits and one.word.upper() not in query.text))
-        and (len(one.word) >= _LEAST_CHARS_UNLISTED or lang in dictionary.LANGUAGES)
+        and (len(one.word) >= _MIN_CHARS_WITHOUT_CONTEXT or (fits and one.word.upper() not in query.text))
+        and (len(one.word) >= _MIN_CHARS_WITHOUT_DICTIONARY or lang in dictionary.LANGUAGES)
     }
     for lang in {"en", guess_language(query.text, ""), *(one.lang for one in meant)} & dictionary.LANGUAGES:
         if wrong:
